@@ -243,7 +243,7 @@ class SendsFiles(OffersOptions):
 class DistrustsValues:
     """Gets values from computers that may be hostile."""
 
-    allow: tuple[type | str, ...] = ()
+    allow: tuple[Callable[..., Any] | str, ...] = ()
     """Classes and libraries that untrusted values may use; the master adds to it before `open`."""
 
     trusted: bool = False

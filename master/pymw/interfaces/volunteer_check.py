@@ -7,7 +7,7 @@ from __future__ import annotations
 import re
 import sys
 import time
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import Any
 
 from pymw_worker.pickling import state_comparison, tables, tensors
@@ -129,7 +129,7 @@ class VolunteerCheck:
     Raises TypeError for what cannot be allowed.
     """
 
-    def __init__(self, allow: Iterable[type | str]) -> None:
+    def __init__(self, allow: Iterable[Callable[..., Any] | str]) -> None:
         self._read = results.untrusted_reader(allow)
         self._warnings = doubts.Doubts()
         self._began, self._seconds = time.monotonic(), 0.0

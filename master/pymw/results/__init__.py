@@ -87,7 +87,7 @@ def read_trusted(data: bytes, buffers: Sequence[bytes] = ()) -> Any:
         return pickle.loads(data, encoding="latin-1")
 
 
-def read_untrusted(data: bytes, allow: Iterable[type | str] = ()) -> Any:
+def read_untrusted(data: bytes, allow: Iterable[Callable[..., Any] | str] = ()) -> Any:
     """Return the value of a stranger's pickle without unpickling it.
 
     The value can be plain data (None, numbers, text, bytes, containers, dates, Decimal, Fraction, paths,
@@ -96,16 +96,16 @@ def read_untrusted(data: bytes, allow: Iterable[type | str] = ()) -> Any:
 
     Args:
         data: The pickle.
-        allow: More classes whose instances may be built, and names of libraries.
+        allow: More classes whose instances may be built, functions that it may hold, and names of libraries.
 
     Raises:
         UntrustedResult: It contains anything else, is damaged, or exceeds pymw.results.untrusted.limits.
-        TypeError: A class cannot be allowed.
+        TypeError: An entry of `allow` cannot be allowed.
     """
     return untrusted_reader(allow)(data)
 
 
-def untrusted_reader(allow: Iterable[type | str] = ()) -> Reader:
+def untrusted_reader(allow: Iterable[Callable[..., Any] | str] = ()) -> Reader:
     """Return a function like read_untrusted that checks `allow` only once. Raises TypeError."""
     from pymw.results import untrusted  # noqa: PLC0415  # it imports numpy, which takes its time
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import threading
 import weakref
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from os import PathLike
 from pathlib import Path
 from typing import Any, overload
@@ -234,7 +234,7 @@ def _versions(functions: Iterable[tuple[int, str]]) -> dict[int, int]:
 def load_run(
     run: str | PathLike[str],
     *,
-    allow: Iterable[type | str] = (),
+    allow: Iterable[Callable[..., Any] | str] = (),
     trusted: bool = False,
     all_versions: bool = False,
 ) -> Run:
@@ -248,7 +248,7 @@ def load_run(
 
     Args:
         run: The run's name or directory, as in Master's run=.
-        allow: Classes that values may be instances of, and names of libraries.
+        allow: More classes, functions and names of libraries, as in Master's allow=.
         trusted: Unpickle all values, which may run any code. Only for your own runs without volunteers.
         all_versions: Also return tasks of earlier versions of edited functions; task.version distinguishes
             them. Otherwise only the versions that the last program called are included.

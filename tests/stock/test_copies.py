@@ -65,9 +65,9 @@ class Program:
         self.copies.look(self.tasks, 2)
         self.cancelled += self.copies.take_losers()
 
-    def end(self, name, elapsed=100, succeeds=True, host=0):
+    def end(self, name, elapsed=100, succeeds=True, host=0, **failure):
         by = {"elapsed": str(elapsed), "host": str(host)}
-        job = FinishedJob(name, Path(name) if succeeds else None, by=by)
+        job = FinishedJob(name, Path(name) if succeeds else None, by=by, **failure)
         for decisive in self.copies.settle([job], self.tasks):
             del self.tasks[decisive.name]
             self.ends[decisive.name] = decisive.result
@@ -103,6 +103,25 @@ def test_a_failure_ends_a_task_only_if_no_other_computer_has_it(monkeypatch, fir
     assert "job_1" not in program.ends
     program.end(second, succeeds=False)
     assert program.ends["job_1"] is None
+
+
+KILLED = {"succeeds": False, "stderr": "\npymw killed: room\npymw unloadable: busy\npymw exit status: 206"}
+
+
+def test_the_copies_end_when_the_original_fails_for_kills(monkeypatch):
+    program = with_straggler(monkeypatch)
+    program.take()
+    program.end("job_1", **KILLED)
+    assert program.ends["job_1"] is None and program.cancelled == ["copy_0"]
+
+
+@pytest.mark.parametrize("failure", [KILLED, {"succeeds": False, "disagreeing": ("one", "another")}])
+def test_a_failed_copy_never_ends_a_running_original(monkeypatch, failure):
+    program = with_straggler(monkeypatch)
+    program.take()
+    program.end("copy_0", **failure)
+    program.end("job_1")
+    assert program.ends["job_1"] == Path("job_1")
 
 
 def test_a_further_copy_comes_only_when_the_last_is_overdue_too_and_then_replaces_one(monkeypatch):

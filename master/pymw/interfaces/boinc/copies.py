@@ -18,6 +18,8 @@ from collections import defaultdict, deque
 from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 
+from pymw_worker.boinc.exit_codes import stated_kill
+
 from pymw.boinc.protocol.backend import Backend, FinishedJob, Job
 from pymw.boinc.protocol.job_names import batch_of
 from pymw.boinc.protocol.waiting_reasons import Reason
@@ -128,8 +130,8 @@ class Copies:
                 self._originals.pop(job.name, None)
                 if job.result is not None:
                     self._note_times(tasks[original], job, taken, is_copy=job.name != original)
-                elif not job.disagreeing and any(since is not None for since in race.taken.values()):
-                    continue  # another computer may still succeed
+                elif _waits_for_others(race, job, original):
+                    continue
                 self._end(original)
                 decisive[original] = replace(job, name=original)
         return list(decisive.values())
@@ -266,6 +268,17 @@ class Copies:
         latest = time.monotonic() - seconds
         oldest = next(iter(self._races.values()))
         return any(since is not None and since < latest for since in oldest.taken.values())
+
+
+def _waits_for_others(race: _Race, failed: FinishedJob, original: str) -> bool:
+    """Return whether a task's other jobs go on after one has failed, because they may still succeed."""
+    if original in race.taken:
+        return True
+    # The project has tried a killed call often enough, and each copy would exhaust further computers' memory.
+    is_killed = failed.name == original and bool(stated_kill(failed.stderr))
+    if is_killed or failed.disagreeing:
+        return False
+    return any(since is not None for since in race.taken.values())
 
 
 def _calls(task: Task) -> int:

@@ -65,6 +65,22 @@ def test_results_stay_while_another_computer_s_may_be_compared_with_them(project
     assert all(host.credit > 0 for host in project.hosts())
 
 
+def test_results_stay_while_a_computer_is_overdue(project, new_client, submit):
+    submit("job", min_quorum=2, target_nresults=2)
+    overdue, *others = (new_client() for _ in range(3))
+    overdue.ask()
+    with project._writing() as db:
+        db.execute("UPDATE result SET deadline = 0 WHERE name = 'job_0'")
+        db.execute("DELETE FROM stay")  # an invitation to stay would keep the results, too
+        result = db.execute("SELECT id, workunit FROM result WHERE name = 'job_0'").fetchone()
+        transitions.give_up(db, result, Outcome.NO_REPLY, 1.0)
+    for client in others:
+        client.ask()
+        finish(client, b"value")
+    assert project.release_collected(["job"]) == ["job"]
+    assert uploads(project).count(b"value") == 2
+
+
 def test_a_carrier_s_result_stays_until_its_client_has_no_reason_to_upload_it(project, new_client, submit):
     submit("job")
     (worker,) = start_workers(new_client())

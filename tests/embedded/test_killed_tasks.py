@@ -5,13 +5,14 @@ from pathlib import Path
 
 import pymw
 import pytest
-from pymw_server.embedded.records import programs
+from pymw_server.embedded.records import programs, waiting
 from pymw_worker.boinc.exit_codes import IN_BATCH_JOB, IN_SHORTAGE, OUT_OF_MEMORY, WITH_ROOM
 
-from tests.embedded.computers import Bench, Client, opened
+from tests.embedded.computers import SETTINGS, Bench, Client, opened
 from tests.support.waiting import wait_for
 
 HOUR = 3600
+DAY = 24 * HOUR
 
 
 @pytest.fixture
@@ -59,6 +60,129 @@ def test_a_success_elsewhere_is_not_held_against_the_computer(bench: Bench) -> N
     kill(bench, first, *bench.ask(first), WITH_ROOM)
     assert bench.run(second, 2) == ["a_1"]
     assert [row[0] for row in bench.db.execute("SELECT errors FROM host")] == [0, 0]
+
+
+def kill_all(bench: Bench, client: Client, seconds: int) -> int:
+    """Kill every task that a computer gets for this long, although it has room; return their number."""
+    kills = 0
+    for _ in range(seconds // 120):
+        for name in bench.ask(client):
+            kill(bench, client, name, WITH_ROOM)
+            kills += 1
+        bench.now += 120
+    return kills
+
+
+def failed_jobs(bench: Bench) -> int:
+    return bench.db.execute("SELECT count(*) FROM workunit WHERE error_mask != 0").fetchone()[0]
+
+
+def finish_one(bench: Bench, client: Client, program: str = "a") -> None:
+    bench.submit(program)
+    assert bench.run(client, 1)
+    bench.ask(client, wants_work=False)
+
+
+@pytest.mark.parametrize(("finished", "has_failed"), [("a", True), ("another", False)])
+def test_kills_count_on_a_computer_that_has_finished_calls_of_the_function(
+    bench: Bench, finished, has_failed
+):
+    client, _switched_off = bench.client(), bench.client()
+    finish_one(bench, client, finished)
+    bench.submit("a")
+    assert kill_all(bench, client, HOUR) >= 3
+    assert failed_jobs(bench) == has_failed
+
+
+def test_a_computer_that_begins_to_kill_every_call_soon_stops_failing_them(bench: Bench) -> None:
+    client, _switched_off = bench.client(), bench.client()
+    finish_one(bench, client)
+    bench.submit("a", 30, seconds=60_000)
+    kill_all(bench, client, 3 * HOUR)
+    assert failed_jobs(bench) < 3
+
+
+def test_a_computer_that_kills_every_call_is_slowed_down_and_named(bench: Bench) -> None:
+    container, _switched_off = bench.client(), bench.client()
+    bench.submit("a", 300, seconds=1800)
+    assert kill_all(bench, container, 3 * HOUR) < 40
+    assert not failed_jobs(bench)
+    words = f"omputer {container.hostid} has killed several calls in a row"
+    assert words in bench.why("a_1").text and bench.why("a_1").is_fixable
+    assert sum(words in warning for warning in waiting.warnings(bench.db, SETTINGS, bench.now)) == 1
+    bench.submit("corrected")
+    assert "corrected_1_0" in bench.ask(container)
+
+
+def test_it_is_slowed_down_for_all_programs_once_another_computer_finishes_its_calls(bench: Bench) -> None:
+    container, healthy = bench.client(), bench.client()
+    bench.submit("a", 300, seconds=10_000)
+    kill_all(bench, container, 600)
+    assert bench.db.execute("SELECT max(errors) FROM host").fetchone()[0] == 0
+    bench.run(healthy, 10)
+    kill_all(bench, container, 2 * HOUR)
+    assert bench.db.execute("SELECT errors FROM host WHERE id = ?", (container.hostid,)).fetchone()[0] > 0
+
+
+@pytest.mark.parametrize("computers", [1, 3])
+def test_calls_that_every_computer_kills_fail_soon(bench: Bench, computers: int) -> None:
+    clients = [bench.client() for _ in range(computers)]
+    bench.submit("a", 20, seconds=10_000)
+    began = bench.now
+    while failed_jobs(bench) < 20:
+        assert bench.now < began + HOUR
+        for client in clients:
+            kill_all(bench, client, 120)
+        bench.now -= 110 * computers
+
+
+def test_no_call_waits_for_a_computer_that_has_been_away_for_a_day(bench: Bench) -> None:
+    client, _gone = bench.client(), bench.client()
+    bench.submit("a")
+    kill_all(bench, client, 1200)
+    bench.now += DAY - 2400
+    kill_all(bench, client, 600)
+    assert not bench.has_failed("a_1")
+    bench.now += 1200
+    assert kill_all(bench, client, 240) == 1 and bench.has_failed("a_1")
+
+
+def test_no_call_waits_for_a_computer_that_is_too_small_or_takes_nothing(bench: Bench) -> None:
+    client, _small = bench.client(), bench.client(lent_memory=1e9)
+    bench.submit("large", memory_bound=2e9)
+    assert kill_all(bench, client, HOUR) == 3 and bench.has_failed("large_1")
+    suspended = bench.client()
+    bench.submit("a")
+    for hour in range(26):
+        assert not bench.has_failed("a_1") or hour > 23
+        bench.ask(suspended, wants_work=False)
+        kill_all(bench, client, 120)
+        bench.now += HOUR
+    assert bench.has_failed("a_1")
+
+
+def test_the_tenth_computer_s_kill_fails_it(bench: Bench) -> None:
+    clients = [bench.client() for _ in range(12)]
+    bench.submit("a")
+    for client in clients[:10]:
+        assert not bench.has_failed("a_1")
+        kill(bench, client, *bench.ask(client), WITH_ROOM)
+    assert bench.has_failed("a_1")
+
+
+def test_the_third_kill_does_not_fail_a_job_that_another_computer_is_running(bench: Bench) -> None:
+    killing = bench.client()
+    finish_one(bench, killing)
+    bench.submit("a", target_nresults=2)
+    (first,) = bench.ask(killing)
+    running = bench.client()
+    (replica,) = bench.ask(running)
+    kill(bench, killing, first, WITH_ROOM)
+    assert kill_all(bench, killing, 600) == 2
+    assert not bench.has_failed("a_2")
+    running.end(replica)
+    bench.ask(running)
+    assert bench.db.execute("SELECT canonical FROM workunit WHERE name = 'a_2'").fetchone()[0]
 
 
 def live_through_shortage(bench: Bench, client: Client, seconds: int, has_others: bool) -> int:

@@ -34,6 +34,7 @@ SMALL = (
     "account",
     "(subquery-1)",
     "waiting",
+    "own",  # the last few results of one computer
     "json_each",
     "CONSTANT",
 )

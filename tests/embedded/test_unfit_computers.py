@@ -62,13 +62,15 @@ def test_unfit_computers_do_not_use_up_the_attempts_unless_they_are_very_many(
     assert (bool(project.finished(["wu"])), bool(fit.tasks)) == (ends, not ends)
 
 
-def test_the_task_fails_when_the_other_computer_is_silent(
+def test_the_task_fails_when_the_other_computer_is_silent_for_a_day(
     project: Project, new_client: NewClient, submit: Submit
 ) -> None:
     new_client().ask(0)
     submit()
     give_back(new_client())
-    tidy(project, 400)
+    tidy(project, 12 * 3600)
+    assert not project.finished(["wu"]), "it may be switched off for the night"
+    tidy(project, 24 * 3600 + 400)
     outcome = project.finished(["wu"])[0].outcome
     assert isinstance(outcome, Failure) and [each.exit_status for each in outcome.attempts] == [206]
 
@@ -84,6 +86,17 @@ def test_a_faulty_program_does_not_cost_a_computer_the_next_one(
     submit("corrected")
     client.ask()
     assert list(client.tasks) == ["corrected_0"]
+
+
+def test_the_task_fails_soon_if_two_computers_cannot_load_it(
+    project: Project, new_client: NewClient, submit: Submit
+) -> None:
+    new_client().ask(0)
+    submit()
+    for _ in range(2):
+        give_back(new_client())
+    tidy(project, 400)
+    assert isinstance(project.finished(["wu"])[0].outcome, Failure)
 
 
 @pytest.mark.parametrize("errno", [2, 8, 13])

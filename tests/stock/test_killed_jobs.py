@@ -5,6 +5,7 @@ import time
 import pytest
 from pymw.boinc.protocol.statuses import ErrorMask
 from pymw_server.stock.assimilator import stated_failures
+from pymw_server.stock.jobs_table import waiting_reasons_of
 from pymw_worker.boinc.exit_codes import IN_SHORTAGE, OUT_OF_MEMORY, WITH_ROOM
 
 from tests.stock.stock_project import Attempt, StockProject
@@ -19,18 +20,20 @@ FROM workunit WHERE id = %s"""
 class Job:
     """A workunit of a project with one computer."""
 
-    def __init__(self, project: StockProject) -> None:
-        self._project = project
-        self.id = project.insert("workunit", name="job", max_error_results=2, max_total_results=10)
+    def __init__(self, project: StockProject, name: str = "study_1") -> None:
+        self._project, self._name = project, name
+        self.id = project.insert("workunit", name=name, max_error_results=2, max_total_results=10)
         self.kills = 0
         self.now = int(time.time()) - 100_000
-        project.database.change("INSERT INTO host (id, rpc_time) VALUES (%s, UNIX_TIMESTAMP())", (HOST,))
+        project.database.change("REPLACE INTO host (id, rpc_time) VALUES (%s, UNIX_TIMESTAMP())", (HOST,))
 
-    def kill(self, kind: str) -> bool:
+    def kill(self, kind: str, host: int = HOST) -> bool:
         """Let the computer give it back, and then let its pause pass; return whether it has failed."""
         self.kills += 1
         stderr = f"\npymw killed: {kind}\npymw unloadable: busy\npymw exit status: 206\n".encode()
-        columns = self._project.result(self.id, f"job_{self.kills}", Attempt(stderr=stderr, host=HOST))
+        columns = self._project.result(
+            self.id, f"{self._name}_{self.kills}", Attempt(stderr=stderr, host=host)
+        )
         self.last = self._project.insert("result", userid=3, received_time=self.now, **columns)
         stated_failures.undo(self._project.database, self.id, self.last)
         ((mask, pause, most_errors, most_results),) = self._project.database.rows(STATE, (self.id,))
@@ -38,9 +41,9 @@ class Job:
         assert self.kills <= most_errors and self.kills < most_results  # or BOINC would fail it
         return bool(mask == ErrorMask.TOO_MANY_ERRORS)
 
-    def finish_another(self) -> None:
+    def finish_another(self, program: str = "other") -> None:
         self._project.insert(
-            "result", name=f"other_{self.now}", hostid=HOST, outcome=1, received_time=self.now
+            "result", name=f"{program}_{self.now}_0", hostid=HOST, outcome=1, received_time=self.now
         )
 
 
@@ -57,6 +60,46 @@ def test_it_does_not_fail_before_another_active_computer_has_had_it(stock_projec
     job = Job(stock_project)
     stock_project.insert("host", rpc_time=int(time.time()))
     assert not any(job.kill(WITH_ROOM) for _ in range(4))
+
+
+@pytest.mark.parametrize(("finished", "has_failed"), [("study", True), ("other", False)])
+def test_kills_count_on_a_computer_that_has_finished_jobs_of_the_program(stock_project, finished, has_failed):
+    job = Job(stock_project)
+    stock_project.insert("host", rpc_time=int(time.time()) - 8 * 3600)
+    job.finish_another(finished)
+    assert [job.kill(WITH_ROOM) for _ in range(3)] == [False, False, has_failed]
+
+
+def test_the_third_kill_does_not_fail_a_job_that_another_computer_is_running(stock_project) -> None:
+    job = Job(stock_project)
+    job.finish_another("study")
+    stock_project.insert("result", name="replica", workunitid=job.id, hostid=8, server_state=4)
+    assert not any(job.kill(WITH_ROOM) for _ in range(3))
+
+
+def test_a_computer_that_keeps_a_job_from_others_has_no_quota_until_one_of_them_fails_too(stock_project):
+    job, database = Job(stock_project), stock_project.database
+    other = stock_project.insert("host", rpc_time=int(time.time()))
+    for host in (HOST, other):
+        insert = (
+            "INSERT INTO host_app_version (host_id, app_version_id, max_jobs_per_day) VALUES (%s, %s, 500)"
+        )
+        database.change(insert, (host, stock_project.app_version))
+    quota, began = f"SELECT max_jobs_per_day FROM host_app_version WHERE host_id = {HOST}", job.now
+    while database.rows(quota) == [(500,)]:
+        assert not job.kill(WITH_ROOM) and job.now < began + 3 * 3600
+    assert job.now > began + 3600
+    assert job.kill(WITH_ROOM, other) and database.rows(quota) == [(500,)]
+
+
+def test_the_program_names_a_computer_that_kills_several_calls(stock_project: StockProject) -> None:
+    stock_project.insert("host", rpc_time=int(time.time()))
+    texts = []
+    for number in range(3):
+        Job(stock_project, f"study_{number}").kill(WITH_ROOM)
+        reasons = waiting_reasons_of(stock_project.database.rows, ["study_0"], ["windows_intelx86"], {})
+        texts.append(reasons["study_0"].text)
+    assert [f"computer {HOST} has killed several calls" in text for text in texts] == [False, False, True]
 
 
 @pytest.mark.parametrize("has_others", [False, True])

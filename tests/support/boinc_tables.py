@@ -13,7 +13,7 @@ _NUMBERS = {
     """,
     "app_version": "create_time appid version_num platformid deprecated",
     "host": "create_time userid rpc_seqno rpc_time p_ncpus",
-    "host_app_version": "host_id app_version_id",
+    "host_app_version": "host_id app_version_id max_jobs_per_day n_jobs_today",
     "user": "create_time teamid",
     "workunit": """
         create_time appid batch need_validate canonical_resultid transition_time delay_bound error_mask

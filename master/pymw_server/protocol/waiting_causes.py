@@ -51,6 +51,10 @@ _PAUSING = (
     "BOINC pauses again and again on {name}; if nobody uses that computer, the cause is its setting "
     '"Suspend when non-BOINC CPU usage is above", because BOINC takes short processes for other programs'
 )
+_KILLER = (
+    "computer {computer} has killed several calls in a row: check whether a container or a service limits "
+    "its memory, or state the calls' need with memory="
+)
 REFUSED = "the project has refused its upload: "
 _WHY_UNDELIVERED = (
     "if a proxy is in front of the project, let it pass large uploads (nginx: client_max_body_size), and "
@@ -206,6 +210,7 @@ class JobFacts:
         whole_calls: how many of its calls begin again after that.
         exceeded_memory: the bytes that a batch job has lent which was too small for it; 0 if none was.
         next_request: the unix time at which the next idle computer asks for work; 0 if that is not known.
+        killer: a computer that has killed it, and several other calls without a success; None if none has.
     """
 
     holders: Sequence[Holder] = ()
@@ -229,6 +234,7 @@ class JobFacts:
     whole_calls: int = 1
     exceeded_memory: float = 0.0
     next_request: float = 0.0
+    killer: int | None = None
 
 
 def _no_computer(url: str) -> str:
@@ -249,6 +255,11 @@ def _for_silence(url: str) -> str:
         f"switch one on and start BOINC there{own}. One that has missed the server waits for up to a day, or "
         f"until `boinccmd --project {url or 'URL'} update` there (in the BOINC Manager: Projects, Update)"
     )
+
+
+def of_killer(computer: int) -> str:
+    """Return the message that a computer kills one call after another."""
+    return _KILLER.format(computer=computer)
 
 
 def no_folder(folder: object) -> str:
@@ -348,6 +359,9 @@ def _with_failures(reason: Reason, job: JobFacts) -> Reason:
     if job.refusal:
         text = f"{reason.text}; {job.refusal}"
         reason = replace(reason, kind=f"unshared-{reason.kind}", text=text, is_fixable=True)
+    if job.killer is not None:
+        kind = reason.kind if reason.needs_other_computers else "killer"
+        return replace(reason, kind=kind, text=f"{reason.text}; {of_killer(job.killer)}", is_fixable=True)
     if job.errors and job.problem and reason.kind != "clock":
         problem = in_a_line(job.problem)[:_LONGEST_PROBLEM]
         text = f"{reason.text}; the last attempt failed: {problem}"

@@ -10,6 +10,7 @@ import re
 import threading
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import replace
 from typing import Any, TypeVar
 
 import pymysql
@@ -19,7 +20,7 @@ from pymw.boinc.protocol.job_names import CARD_APP
 from pymw.boinc.protocol.statuses import ErrorMask, Outcome, State, Validity
 from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.errors import ProjectError
-from pymw_worker.boinc.exit_codes import true_status
+from pymw_worker.boinc.exit_codes import WITH_ROOM, stated_kill, true_status
 from pymw_worker.gpu.cards import CUDA
 
 from pymw_server.protocol import waiting_causes
@@ -27,6 +28,7 @@ from pymw_server.protocol.waiting_causes import DAY, Holder, JobFacts, Situation
 from pymw_server.stock import transitioner
 from pymw_server.stock.database import Database, marks
 from pymw_server.stock.home import DatabaseAccess, ServerHome
+from pymw_server.stock.track_records import HOST, Rows, TrackRecord
 
 OUTAGE_SECONDS = 60.0  # seconds for which the database may be unavailable
 _PAUSE = 0.5
@@ -59,18 +61,17 @@ log = logging.getLogger("pymw")
 
 SILENCE = 3600.0  # seconds: idle clients of a stock project ask less and less often
 # The owner may have deleted a computer. It was last heard of no earlier than when it got the result.
-_RESULTS = """
-SELECT w.name, w.min_quorum, r.server_state, r.outcome, r.validate_state, r.hostid, r.report_deadline,
+_RESULTS = f"""
+SELECT w.name, w.min_quorum, r.server_state, r.outcome, r.validate_state, {HOST}, r.report_deadline,
     r.received_time, r.exit_status, GREATEST(COALESCE(h.rpc_time, 0), r.sent_time), RIGHT(r.stderr_out, 4000)
 FROM workunit w LEFT JOIN result r ON r.workunitid = w.id LEFT JOIN host h ON h.id = r.hostid
-WHERE w.name IN ({names}) AND w.canonical_resultid = 0 AND w.error_mask = 0 ORDER BY r.id"""
+WHERE w.name IN ({{names}}) AND w.canonical_resultid = 0 AND w.error_mask = 0 ORDER BY r.id"""
 _ACTIVE = "SELECT id FROM host WHERE rpc_time > %s ORDER BY rpc_time DESC LIMIT 1000"
 # A card's vendor and megabytes, in the column serialnum, or in newer servers' misc (BOINC's lib/coproc.cpp).
 _CARDS = (
     r"\[(CUDA|CAL|INTEL|apple_gpu)\|[^|]*\|[^|]*\|([0-9]{1,9})MB",
     r'"type": *"(nvidia|amd|intel|apple)"[^}]*?"ram_mb": *([0-9]{1,9})',
 )
-Rows = Callable[[str, Sequence[Any]], list[tuple[Any, ...]]]
 
 
 class JobsTable:
@@ -277,16 +278,21 @@ def waiting_reasons_of(
     results: dict[str, list[tuple[Any, ...]]] = {}
     for name, *result in rows(_RESULTS.format(names=marks(names)), names):
         results.setdefault(name, []).append(tuple(result))
-    return {
-        name: waiting_causes.of_job(situation, _job(its_results, active, unmet.get(name, ""), now), now)
-        for name, its_results in results.items()
-    }
+    reasons, streaks = dict[str, Reason](), dict[int, bool]()
+    for name, its_results in results.items():
+        job = _job(its_results, active, unmet.get(name, ""), now)
+        if job.killer is not None and job.killer not in streaks:  # the jobs are those of one program
+            streaks[job.killer] = TrackRecord(rows, job.killer, name).is_on_streak()
+        if job.killer is not None and not streaks[job.killer]:
+            job = replace(job, killer=None)
+        reasons[name] = waiting_causes.of_job(situation, job, now)
+    return reasons
 
 
 def _job(results: Sequence[tuple[Any, ...]], active: set[int], unmet: str, now: float) -> JobFacts:
     holders, clocks, tried = list[Holder](), list[int](), set[int]()
     successes = errors = unchecked = 0
-    problem = ""
+    problem, killer = "", None
     for _, state, outcome, validity, host, deadline, received, exit_status, last_request, stderr in results:
         if state == State.IN_PROGRESS:
             # A client that computes does not ask for work meanwhile.
@@ -296,6 +302,7 @@ def _job(results: Sequence[tuple[Any, ...]], active: set[int], unmet: str, now: 
         if outcome in (Outcome.CLIENT_ERROR, Outcome.VALIDATE_ERROR) or true_status(0, text):
             errors += 1
             problem = endings.cause(exit_status, text)
+            killer = host if stated_kill(text) == WITH_ROOM else killer
         elif outcome == Outcome.SUCCESS:
             successes += validity != Validity.INVALID
             # BOINC's validator marks results as valid before it ends their workunit.
@@ -305,5 +312,15 @@ def _job(results: Sequence[tuple[Any, ...]], active: set[int], unmet: str, now: 
     quorum = results[0][0]
     is_unchecked = unchecked > 0 and successes >= quorum
     return JobFacts(
-        holders, successes, quorum, errors, bool(active - tried), None, clocks, is_unchecked, unmet, problem
+        holders,
+        successes,
+        quorum,
+        errors,
+        bool(active - tried),
+        None,
+        clocks,
+        is_unchecked,
+        unmet,
+        problem,
+        killer=killer,
     )

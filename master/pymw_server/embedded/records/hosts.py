@@ -209,10 +209,10 @@ def allowance(host: Host, settings: Settings, now: float) -> int:
     if excess <= 0:
         return processors * settings.max_in_progress
     # An error in the future is one that was noted while the clock was wrong.
-    return 0 if 0 <= now - host.last_error < _wait(excess) else 1
+    return 0 if 0 <= now - host.last_error < wait_after_errors(excess) else 1
 
 
-def _wait(excess: int) -> float:
+def wait_after_errors(excess: int) -> float:
     """Return the seconds until the next task, after `excess` errors beyond the tolerated ones."""
     return float(min(_LONGEST_WAIT, 10.0 * 2 ** min(excess, 20)))
 
@@ -225,7 +225,7 @@ def next_try(db: sqlite3.Connection, settings: Settings, since: float) -> float 
     tolerated = f"errors - {_TOLERATED_ERRORS} - min(ncpus, ?)"
     query = f"SELECT last_error, {tolerated} AS excess FROM host WHERE last_rpc > ? ORDER BY excess LIMIT 1"
     row = db.execute(query, (settings.max_processors, since)).fetchone()
-    return None if row is None or row["excess"] <= 0 else row["last_error"] + _wait(row["excess"])
+    return None if row is None or row["excess"] <= 0 else row["last_error"] + wait_after_errors(row["excess"])
 
 
 def left_today(host: Host, settings: Settings, now: float) -> int:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import dataclasses
 import math
 import sqlite3
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 from functools import cache, partial
 
 from pymw.boinc.protocol import jobs, waiting_reasons
@@ -34,6 +34,7 @@ from pymw_server.embedded.records import (
     programs,
     shared_disks,
     stays,
+    streaks,
     tallies,
     undelivered,
 )
@@ -61,6 +62,9 @@ SELECT result.*, host.last_rpc, host.period, host.paused_since, host.allocation_
 FROM result LEFT JOIN host ON host.id = result.host WHERE workunit = :workunit ORDER BY result.id"""
 _CALL = """
 SELECT id AS workunit, job, function, calls - delivered AS calls, delivered FROM workunit WHERE id = ?"""
+_KILLS = f"""
+SELECT host, program, function FROM result JOIN workunit ON workunit.id = result.workunit
+WHERE workunit = ? AND cause = '{Cause.KILLED.value}' ORDER BY result.id"""
 _FIRST_UNSENT = f"""
 SELECT card, program, priority FROM result INDEXED BY result_workunit
 WHERE workunit = ? AND state = {State.UNSENT:d} LIMIT 1"""
@@ -139,7 +143,9 @@ def warnings(db: sqlite3.Connection, settings: Settings, now: float) -> list[str
     """Return the problems that the owner should fix, a sentence or two each."""
     layout = database.layout_of(db)
     failed = [waiting_causes.failed_build(build) for build in builds.unfinished(db) if build.problem]
-    sentences = [f"{text[0].upper()}{text[1:]}." for text in failed if layout.is_served()]
+    killers = [waiting_causes.of_killer(computer) for computer in streaks.killers(db, now)]
+    texts = [*failed, *killers] if layout.is_served() else killers
+    sentences = [f"{text[0].upper()}{text[1:]}." for text in texts]
     if database.schema_of(db) < SCHEMA:
         sentences.append(f"{database.needs_upgrade(layout)}.")
     return [
@@ -197,12 +203,14 @@ def _of_workunits(
 ) -> dict[str, Reason]:
     situation, reasons = _situation(db, settings, now, stopped), dict[str, Reason]()
     with_work = cache(partial(programs.with_work, db, now=now, fits=partial(_fits, db, now=now)))
+    streaks_of = cache(partial(streaks.of_kills, db))
     next_idle = db.execute(_NEXT_IDLE, {"since": active_since(settings, now), "now": now}).fetchone()
     for name in names:
         row = db.execute(f"{_WORKUNIT} AND canonical IS NULL AND error_mask = 0", (name,)).fetchone()
         if row is not None:
             for_runtime = _for_runtime(db, situation, jobs.read(row["job"]).runtime)
             job = _with_turn(db, _job(db, settings, row, now), row["id"], with_work, now)
+            job = _with_killer(db, job, row["id"], streaks_of)
             if jobs.read(row["job"]).shared_disk:
                 job = _with_shared_disk(db, job, row["id"], active_since(settings, now))
             if next_idle and next_idle["last_rpc"] < row["created"]:  # otherwise it has declined the job
@@ -277,6 +285,19 @@ def _with_shared_disk(db: sqlite3.Connection, job: JobFacts, workunit: int, sinc
     unmet = job.unmet if job.holders or shared_disks.takers(db, workunit, since) else shared_disks.NEEDED
     refusal = shared_disks.last_refusal(db, workunit, since)
     return dataclasses.replace(job, unmet=unmet, has_shared_disk=True, refusal=refusal)
+
+
+def _with_killer(
+    db: sqlite3.Connection,
+    job: JobFacts,
+    workunit: int,
+    streaks_of: Callable[[int], Collection[tuple[str, str]]],
+) -> JobFacts:
+    """Add the computer that kills a workunit among others; `streaks_of` is streaks.of_kills."""
+    for kill in db.execute(_KILLS, (workunit,)).fetchall() if job.errors else ():
+        if (kill["program"], kill["function"]) in streaks_of(kill["host"]):
+            return dataclasses.replace(job, killer=kill["host"])
+    return job
 
 
 def _with_turn(

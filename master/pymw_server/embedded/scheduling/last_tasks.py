@@ -21,7 +21,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import cached_property
 
-from pymw_server.embedded.records import attendance, tallies
+from pymw_server.embedded.records import attendance, streaks, tallies
 from pymw_server.embedded.scheduling import pauses, splitting
 from pymw_server.embedded.scheduling.crowd import Crowd
 from pymw_server.embedded.scheduling.forecast import (
@@ -38,6 +38,7 @@ from pymw_server.embedded.settings import Settings
 _WORTH_A_MOVE, _WORTH_A_COPY = 1.1, 1.5
 _LEAST_GAIN = 5.0  # seconds, of a copy or of leaving a task to others
 _CLEARLY_SOONER = 1.25
+_UNRELIABLE = 10.0  # times as long as its speed says, for a computer that keeps failing
 _NEGLIGIBLE = 0.1  # of the time for which a task has stalled: work that may be thrown away
 _SCRIPT_GAP = 15.0  # seconds in which a running join script surely asks
 _SCARCE = 5  # unsent results for each processor, above which every computer gets some
@@ -143,8 +144,12 @@ class Speculation:
         if unsent > _SCARCE * self.processors or function.on_card:
             return False
         seconds = self.forecast.seconds(self.forecast.computer(host), function, operations)
+        if streaks.is_unreliable(db, host, function.program, function.name, self.forecast.time):
+            seconds *= _UNRELIABLE
         limit = seconds / _CLEARLY_SOONER - _LEAST_GAIN
         for other in self._by_speed(function, operations):
+            if other.id == host:
+                continue
             run_time = self.forecast.seconds(other, function, operations)
             if run_time >= limit or unsent <= 0:
                 break

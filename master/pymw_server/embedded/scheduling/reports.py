@@ -103,7 +103,7 @@ def take(
             shared_disks.take_back(db, row["id"], report.stderr, now)
             _note_stopped(db, row, report, now)
         elif _is_awaited(row, report):
-            successes += _take(db, row, host, report, digests, request.authenticator, now)
+            successes += _take(db, row, host, report, digests, request.authenticator, settings, now)
         elif row["outcome"] == Outcome.DIDNT_NEED and row["received"] is None:
             _note_stopped(db, row, report, now)
     if successes:
@@ -156,6 +156,7 @@ def _take(
     report: ReportedResult,
     digests: Mapping[str, Digest],
     key: str,
+    settings: Settings,
     now: float,
 ) -> bool:
     """Record a reported result; return whether it is a success."""
@@ -182,7 +183,7 @@ def _take(
     processor_time.note_report(db, row["id"], report.elapsed, times, now)
     db.execute(_END, values)
     if digest is None:
-        _note_failure(db, row, host, report, fault, now)
+        _note_failure(db, row, host, report, fault, settings, now)
     else:
         messages.forget(db, row["id"])
         if _is_open(row) and _may_differ(row["nonce"], workunit, report, digests):
@@ -197,11 +198,17 @@ def _is_open(row: sqlite3.Row) -> bool:
 
 
 def _note_failure(
-    db: sqlite3.Connection, row: sqlite3.Row, host: int, report: ReportedResult, fault: Fault, now: float
+    db: sqlite3.Connection,
+    row: sqlite3.Row,
+    host: int,
+    report: ReportedResult,
+    fault: Fault,
+    settings: Settings,
+    now: float,
 ) -> None:
     """Record why a result has failed, and count it against its computer if that is at fault."""
     if report.exit_status == OUT_OF_MEMORY and (kind := stated_kill(report.stderr)):
-        kills.note(db, row, host, kind, now)
+        kills.note(db, row, host, kind, settings.one_result_per_account, now)
     elif _note_cause(db, row, host, report) == Cause.DAMAGED:
         fault = Fault.UNFIT  # the file may have been damaged here
     if fault == Fault.HOST and _is_open(row) and report.exit_status != ABORTED_BY_PROJECT:

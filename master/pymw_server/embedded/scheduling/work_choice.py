@@ -25,7 +25,7 @@ from pymw.boinc.protocol import jobs
 from pymw.boinc.protocol.jobs import Workunit
 from pymw.boinc.protocol.statuses import State
 
-from pymw_server.embedded.records import parts, programs, shared_disks
+from pymw_server.embedded.records import parts, programs, shared_disks, streaks
 from pymw_server.embedded.records.app_versions import AppVersion, for_workunit
 from pymw_server.embedded.records.hosts import Host
 from pymw_server.embedded.scheduling import homogeneous, learning, splitting
@@ -192,6 +192,7 @@ class _Search:
     Attributes:
         wanted: what it is for.
         skips: those of its computer.
+        bars: what its kills keep from it.
         card: the type of the graphics cards that it is for; "" for the processors.
         queue: the value of `card` in the unsent results for them.
         kind: the kind of computer, for workunits whose results must come from alike ones.
@@ -202,9 +203,10 @@ class _Search:
         gap: the seconds within which further tasks must end, because a result waits for the processors.
     """
 
-    def __init__(self, wanted: WorkRequest, skips: Skips, now: float) -> None:
+    def __init__(self, wanted: WorkRequest, skips: Skips, bars: kills.Bars, now: float) -> None:
         self.wanted = wanted
         self.skips = skips
+        self.bars = bars
         self.card = wanted.cards.type if wanted.cards else ""
         self.queue = ANY if wanted.cards else ""
         native_version = wanted.versions[""].id if "" in wanted.versions else 0
@@ -332,7 +334,7 @@ class ResultQueue:
         """Assign results to a computer, and add them to its workload. Call it in a transaction."""
         skips = self._skips_of(wanted.host.id)
         skips.review(wanted.request.computer, now)
-        search = _Search(wanted, skips, now)
+        search = _Search(wanted, skips, kills.Bars(db, wanted.host.id, self._per_account, now), now)
         self._take_in_turns(db, search, now)
         if not search.is_busy():
             late = wanted.speculation.late(wanted.host.id, bool(wanted.cards), wanted.latency)
@@ -430,7 +432,10 @@ class ResultQueue:
         if obstacle is not _Choice.UNSUITABLE and search.lacks_time(db, self._allocations, candidate):
             return _Choice.FOR_OTHERS
         if takeover is not None:
-            is_worth_it = takeover.has_stalled_for_long or not _is_costly(db, row, offer, wanted)
+            is_worth_it = takeover.has_stalled_for_long or not (
+                _is_costly(db, row, offer, wanted)
+                or streaks.is_unreliable(db, wanted.host.id, row["program"], row["function"], now)
+            )
             return offer if obstacle is None and is_worth_it else _Choice.FOR_OTHERS
         if obstacle is not _Choice.UNSUITABLE and search.leaves(db, row, offer):
             return _Choice.FOR_OTHERS
@@ -445,7 +450,8 @@ class ResultQueue:
             return None
         if not self._suits(db, row, wanted.host, search.kind, now):
             return None
-        if is_retry and self._is_barred_by_kill(db, search, row, now):
+        if (barred_until := search.bars.until(row, is_retry)) > now:
+            search.skips.await_time(barred_until)
             return None
         workunit = wanted.estimates.apply(jobs.read(row["job"]), is_retry)
         platforms = wanted.request.platforms
@@ -473,14 +479,6 @@ class ResultQueue:
             return False
         values = {"workunit": row["workunit"], "host": host.id, "account": host.account, "now": now}
         return db.execute(_HAD_BY_ACCOUNT if self._per_account else _HAD_BY_HOST, values).fetchone() is None
-
-    def _is_barred_by_kill(
-        self, db: sqlite3.Connection, search: _Search, row: sqlite3.Row, now: float
-    ) -> bool:
-        until = kills.barred_until(db, row["workunit"], search.wanted.host.id, self._per_account, now)
-        if until > now:
-            search.skips.await_time(until)
-        return until > now
 
     def _send(
         self, db: sqlite3.Connection, search: _Search, candidate: Candidate, offer: _Offer, now: float

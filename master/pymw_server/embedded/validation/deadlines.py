@@ -11,21 +11,22 @@ A batch job may queue for days, so nothing is given up only because computers ha
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 
 from pymw.boinc.protocol import jobs
 from pymw.boinc.protocol.exit_statuses import UNSTARTED_LATE, Fault
 from pymw.boinc.protocol.statuses import ErrorMask, Outcome, State, Validity
 from pymw_worker.boinc import exit_codes
 
-from pymw_server.embedded.records import app_versions, bans, hosts, memory_kills, shared_disks
+from pymw_server.embedded.records import app_versions, bans, hosts, memory_kills, shared_disks, streaks
 from pymw_server.embedded.records.schema import program_of
-from pymw_server.embedded.scheduling import cards, pauses
+from pymw_server.embedded.scheduling import cards, pauses, workload
 from pymw_server.embedded.scheduling.forecast import LONG_STALL
 from pymw_server.embedded.settings import Settings
 from pymw_server.embedded.validation import causes, transitions
 from pymw_server.embedded.validation.causes import IS_KILL, Cause
 from pymw_server.embedded.validation.transitions import Role
+from pymw_server.protocol.kills import PATIENCE
 
 CLOCK_SECONDS = 3600  # after which a task that seemed late may go to the same computer again
 BUSY_SECONDS = 3600  # the same for a task that the computer has given back for lack of memory or disk space
@@ -71,13 +72,14 @@ _DAY = 86_400.0
 _OVERDUE = f"""
 SELECT id, workunit FROM result
 WHERE state = {State.IN_PROGRESS:d} AND deadline < ? LIMIT {_PER_TRANSACTION}"""
+# In random order, so that those which others may still take do not hide the rest.
 _UNTAKEN = f"""
 SELECT DISTINCT workunit FROM (
     SELECT result.workunit, result.created + workunit.delay_bound AS until, workunit.delay_bound AS bound
     FROM result JOIN workunit ON workunit.id = result.workunit
     WHERE result.state = {State.UNSENT:d} AND result.retry = 1 LIMIT 10000
-) AS waiting WHERE until < ? AND bound < ? AND NOT {_was_left("waiting.workunit")} LIMIT {_PER_TRANSACTION}"""
-# In random order, so that those which others may still take do not hide the rest.
+) AS waiting WHERE until < ? AND bound < ? AND NOT {_was_left("waiting.workunit")}
+ORDER BY random() LIMIT {_PER_TRANSACTION}"""
 _RETRIES = f"""
 SELECT workunit FROM (SELECT workunit, created FROM result
     WHERE state = {State.UNSENT:d} AND retry = 1 LIMIT 10000)
@@ -129,6 +131,14 @@ _IS_COMPARED = "SELECT 1 FROM result JOIN comparison ON result = id WHERE workun
 _WAS_BUSY = f"""
 SELECT 1 FROM result WHERE workunit = ? AND host IS NOT NULL
 GROUP BY host HAVING min(cause = '{Cause.BUSY.value}') LIMIT 1"""
+# A module that the app version lacks is not the computer's fault, and its program waits to add the package.
+_FAILED_ON = f"""
+SELECT host, max(cause = '{Cause.PLATFORM.value}') AS is_sound FROM result
+WHERE workunit = ? AND outcome IN ({Outcome.CLIENT_ERROR:d}, {Outcome.VALIDATE_ERROR:d}) GROUP BY host"""
+_FIRST_REPORT = "SELECT min(received) FROM result WHERE workunit = ?"
+_WORKS = f"""
+SELECT 1 FROM result INDEXED BY result_host WHERE host = ?1 AND state = {State.IN_PROGRESS:d}
+UNION ALL SELECT 1 FROM result INDEXED BY result_received WHERE host = ?1 AND received > ?2 LIMIT 1"""
 _WAS_LEFT = f"SELECT 1 WHERE {_was_left('?')}"
 # The validity of one of its successes: they are inconclusive if there are enough, and too few agree.
 _SUCCEEDED = f"SELECT validity FROM result WHERE workunit = ? AND outcome = {Outcome.SUCCESS:d} LIMIT 1"
@@ -156,8 +166,9 @@ def tidy(db: sqlite3.Connection, settings: Settings, uptime: float, now: float) 
         transitions.give_up(db, row, Outcome.NO_REPLY, now)
     if hosts.have_all_left(db, now - active):
         return len(overdue) == _PER_TRANSACTION
-    untaken = db.execute(_UNTAKEN, (now, uptime)).fetchall()
-    transitions.fail(db, [row["workunit"] for row in untaken], ErrorMask.COULDNT_SEND)
+    late = [row["workunit"] for row in db.execute(_UNTAKEN, (now, uptime)).fetchall()]
+    untaken = [workunit for workunit in late if not _awaits_second_computer(db, settings, workunit, now)]
+    transitions.fail(db, untaken, ErrorMask.COULDNT_SEND)
     if uptime > settings.retry_patience:
         for row in db.execute(_RETRIES, (now - settings.retry_patience,)).fetchall():
             success = db.execute(_SUCCEEDED, (row["workunit"],)).fetchone()
@@ -211,6 +222,35 @@ def possible_takers(
             yield host["id"]
 
 
+def has_further_computer(
+    db: sqlite3.Connection, one_result_per_account: bool, workunit: int, tried: Collection[int], now: float
+) -> bool:
+    """Return whether a workunit that has failed on the computers `tried` should wait for another one.
+
+    One that has been idle beside it for a day is not going to take it: it may be suspended, or want no tasks.
+    """
+    job, since = _job(db, workunit), now - PATIENCE
+    (first_report,) = db.execute(_FIRST_REPORT, (workunit,)).fetchone()
+    has_waited = first_report is not None and first_report < since
+    for host in possible_takers(db, one_result_per_account, workunit, now, PATIENCE):
+        if host in tried or not workload.is_large_enough(db, host, job):
+            continue
+        if not has_waited or db.execute(_WORKS, (host, since)).fetchone():
+            return True
+    return False
+
+
+def _awaits_second_computer(db: sqlite3.Connection, settings: Settings, workunit: int, now: float) -> bool:
+    """Return whether a workunit has failed on only one computer, which may be faulty, and another may come.
+
+    The others may be busy, or switched off for the night.
+    """
+    rows = db.execute(_FAILED_ON, (workunit,)).fetchall()
+    if len(rows) != 1 or rows[0]["is_sound"] or streaks.is_credible(db, workunit, rows[0]["host"]):
+        return False
+    return has_further_computer(db, settings.one_result_per_account, workunit, {rows[0]["host"]}, now)
+
+
 def _job(db: sqlite3.Connection, workunit: int) -> jobs.Workunit:
     return jobs.read(db.execute("SELECT job FROM workunit WHERE id = ?", (workunit,)).fetchone()["job"])
 
@@ -231,5 +271,7 @@ def _give_up(
     """Fail a workunit that every recently seen computer has already had."""
     queries = _IN_PROGRESS, _IS_COMPARED, _WAS_BUSY, _WAS_LEFT
     undecided = (db.execute(query, (workunit,)).fetchone() for query in queries)
-    if is_tried_by_all(db, settings, workunit, now, recent) and not any(undecided):
+    if not is_tried_by_all(db, settings, workunit, now, recent) or any(undecided):
+        return
+    if not _awaits_second_computer(db, settings, workunit, now):
         transitions.fail(db, [workunit], mask)

@@ -7,17 +7,15 @@ workunit back into the state that an error would have left, from which BOINC's t
 
 from __future__ import annotations
 
-from pymw.boinc.protocol.exit_statuses import Fault, fault_of
 from pymw.boinc.protocol.statuses import ErrorMask, Outcome, Validity
-from pymw_worker.boinc.exit_codes import INIT_FAILURE, STATED, STATED_WITHIN, stated_kill, true_status
+from pymw_worker.boinc.exit_codes import INIT_FAILURE, STATED_WITHIN, stated_kill, true_status
 
-from pymw_server.stock.assimilator import killed_jobs
+from pymw_server.stock.assimilator.failed_jobs import FailedJob, Failure
 from pymw_server.stock.database import Database
-from pymw_server.stock.jobs_table import SILENCE
+from pymw_server.stock.track_records import states_failure
 
 # A condition for workunits `w`.
-CONDITION = f"""EXISTS (SELECT 1 FROM result c WHERE c.id = w.canonical_resultid
-    AND LOCATE(CONCAT(CHAR(10), '{STATED}'), RIGHT(c.stderr_out, {STATED_WITHIN})))"""
+CONDITION = f"EXISTS (SELECT 1 FROM result c WHERE c.id = w.canonical_resultid AND {states_failure('c')})"
 
 _RESULTS = f"""
     SELECT id, RIGHT(stderr_out, {STATED_WITHIN}) FROM result
@@ -29,11 +27,6 @@ _FAIL = f"""
 _UNJUDGE = f"""
     UPDATE result SET validate_state = {Validity.INIT:d}
     WHERE workunitid = %s AND outcome = {Outcome.SUCCESS:d}"""
-_UNTRIED = f"""
-    SELECT 1 FROM host h WHERE h.rpc_time > UNIX_TIMESTAMP() - {SILENCE} AND NOT EXISTS (
-        SELECT 1 FROM result r WHERE r.workunitid = %s AND {killed_jobs.HOST} = h.id
-        AND r.outcome > {Outcome.SUCCESS:d}
-    ) LIMIT 1"""
 _REOPEN = """
     UPDATE workunit SET canonical_resultid = 0, canonical_credit = 0, assimilate_state = 0,
     error_mask = error_mask | %s, max_error_results = max_error_results + %s,
@@ -43,24 +36,25 @@ _REOPEN = """
 def undo(database: Database, workunit: int, canonical: int) -> None:
     """Record the failure of a workunit's canonical result. Raises ProjectError.
 
-    A computer that is unfit for the task does not count against it; the task fails when all active computers
-    have tried it. Kills have their own rules. The workunit changes last, so an interrupted call is repeated.
+    The workunit changes last, so an interrupted call is repeated.
     """
     rows = database.rows(_RESULTS, (workunit,))
     reports = {result: (stderr or b"").decode("latin-1") for result, stderr in rows}
     statuses = {result: true_status(0, stderr) for result, stderr in reports.items()}
     statuses[canonical] = statuses.get(canonical) or INIT_FAILURE
-    kinds = {result: stated_kill(reports.get(result, "")) for result, status in statuses.items() if status}
-    kills = killed_jobs.read(database, workunit, kinds)
-    statuses |= {kill.result: kill.exit_status for kill in kills}
-    for result, status in statuses.items():
-        if status:
-            database.change(_FAIL, (status, result))
+    failures = {
+        result: Failure(status, stated_kill(reports.get(result, "")))
+        for result, status in statuses.items()
+        if status
+    }
+    job = FailedJob(database, workunit, failures)
+    step = job.next_step()
+    for result, status in step.statuses.items():
+        database.change(_FAIL, (status, result))
     database.change(_UNJUDGE, (workunit,))
-    is_unfit = fault_of(statuses[canonical]) == Fault.UNFIT
-    is_hopeless = is_unfit and not database.rows(_UNTRIED, (workunit,))
-    step = killed_jobs.Step(is_hopeless)
-    if kinds[canonical]:
-        step = killed_jobs.next_step(database, kills, canonical, is_tried_by_all=is_hopeless)
+    is_slowed_down = job.adjust_quotas()
+    pause = 0 if is_slowed_down else int(step.pause)  # it would only keep the other computers waiting
+    if step.is_repeatable:
+        job.release()
     mask = int(ErrorMask.TOO_MANY_ERRORS) if step.has_failed else 0
-    database.change(_REOPEN, (mask, int(is_unfit), int(step.is_excused), int(step.pause), workunit))
+    database.change(_REOPEN, (mask, int(step.more_errors), int(step.more_results), pause, workunit))

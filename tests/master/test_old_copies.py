@@ -82,3 +82,15 @@ def embed(n):
 print(list(master.map(embed, range(5), chunksize=5, errors="return")))
 """
     assert run(tmp_path, text) == ["[1, 1, OSError('the disk has gone'), 1, 1]"]
+
+
+def test_a_managers_proxy_has_no_size_as_stored_data_do(tmp_path):
+    text = """
+import multiprocessing
+with multiprocessing.Manager() as manager:
+    SHARED = {"seen": manager.list()}
+    def note(n): SHARED["seen"].append(n)
+    list(master.map(note, range(3)))
+    print(list(SHARED["seen"]))
+"""
+    assert run(tmp_path, text) == ["[0, 1, 2]"]

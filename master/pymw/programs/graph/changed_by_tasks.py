@@ -104,7 +104,7 @@ def _copy_sizes(
 
 
 def _bytes_of(group: Group) -> int:
-    return len(group.data) + sum(data.size for data in group.stored)
+    return len(group.data) + sum(data.size for data in group.stored if isinstance(data, Stored))
 
 
 def _needs_process_restored(snapshot: Snapshot) -> bool:

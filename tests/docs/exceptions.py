@@ -25,6 +25,7 @@ NOT_RUN = [
     ("docs/contributors/testing.md", "pip install", "takes minutes; tests/try_system runs the script"),
     ("docs/scientists/interfaces.md", "py -m venv", "needs PowerShell"),
     ("docs/scientists/gpu.md", "import numpy", "needs a GPU; tests/gpu has software devices"),
+    ("docs/scientists/guide-model.md", "", "needs a pretrained model; tests/libraries/test_models.py has it"),
     ("docs/scientists/wasi.md", "pymw-package", "builds a Python, which takes minutes; tests/wasi does it"),
     ("docs/owners/browser.md", "", "needs a browser, or a stock server; tests/wasi has a browser"),
     ("docs/owners/embedded-project.md", "pymw project systemd", "changes the computer's services"),

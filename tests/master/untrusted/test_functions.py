@@ -21,8 +21,9 @@ import numpy as np
 import pandas as pd
 import pytest
 from pymw import UntrustedResult, results
-from pymw.results import read_untrusted
+from pymw.results import read_untrusted, untrusted
 from pymw.results.untrusted.libraries import python
+from pymw.results.untrusted.limits import Limits
 from pymw.tasks import ending
 from pymw.tasks.ending import Ending
 from pymw_worker.pickling import values
@@ -286,6 +287,17 @@ def test_a_function_that_is_data_needs_no_entry_of_its_own():
     }
     data = values.dumps([value, ValueError("beside it"), Label()])
     assert read_untrusted(data, [*ALLOW, Fraction])[0] == value
+
+
+def test_checking_a_function_costs_the_value_none_of_its_memory():
+    data = values.dumps([Rule.double, *(SimpleNamespace(x=[1]) for _ in range(100))])
+
+    def fits(memory, allowed):
+        with contextlib.suppress(UntrustedResult):
+            return untrusted.reader([allowed], Limits(memory=memory))(data)
+
+    least = next(memory for memory in range(0, 1 << 20, 10_000) if fits(memory, Rule.double))
+    assert fits(least, Rule)
 
 
 def test_whether_an_exception_reaches_a_function_in_random_graphs():

@@ -27,7 +27,7 @@ from pymw.results.untrusted.classes import Classes
 from pymw.results.untrusted.functions import Function, unbound
 from pymw.results.untrusted.hashing import Hashing
 from pymw.results.untrusted.interpreter import OPCODES, Interpreter, handlers
-from pymw.results.untrusted.limits import OBJECT, Limits
+from pymw.results.untrusted.limits import OBJECT, Budget, Limits
 from pymw.results.untrusted.nesting import ATOMS
 from pymw.results.untrusted.placeholders import Refusal, Unfinished
 from pymw.results.untrusted.program_classes import static
@@ -61,6 +61,7 @@ class Rehearsal(Interpreter):
         # those of libraries' objects are hidden, and a pickle can replace a part after `__del__` has used it.
         self._parts: defaultdict[int, list[Any]] = defaultdict(list)
         self._holders: dict[int, Any] = {}
+        self._link_budget = Budget(len(data), limits)  # so that a function leaves a value all of its limits
 
     def check(self) -> None:
         """Raise Misplaced if a function would be more than data, and else what `read` raises."""
@@ -138,7 +139,7 @@ class Rehearsal(Interpreter):
             holder = holder.value
         if type(holder) not in ATOMS:
             kept = [part for part in parts if type(part) not in ATOMS]
-            self._budget.take(_LINK + OBJECT * len(kept))
+            self._link_budget.take(_LINK + OBJECT * len(kept))
             self._holders[id(holder)] = holder
             self._parts[id(holder)] += kept
 

@@ -23,7 +23,7 @@ from pymw_server.stock.setup.installation import read_installation
 
 from tests.stock import certificates
 from tests.stock.fresh_project import QUICK, FreshProject
-from tests.stock.web import DOWN, NO_UPLOADS, Web
+from tests.stock.web import DOWN, NO_FILE, NO_UPLOADS, Web
 from tests.support.mariadb import MariaDB
 from tests.support.packages import earlier_release
 from tests.support.waiting import wait_for
@@ -113,7 +113,7 @@ def test_results_that_cannot_be_uploaded_are_a_fault(web: Web) -> None:
     web.result_answer = NO_UPLOADS
     (finding,) = uploads.check_results(url)
     assert not finding.good and finding.text.endswith("can't write to upload_dir")
-    web.largest_result = 1 << 20
+    web.result_answer, web.largest_result = NO_FILE, 1 << 20
     (finding,) = uploads.check_results(url)
     assert finding.remedy.startswith("raise client_max_body_size")
 

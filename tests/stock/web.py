@@ -22,6 +22,11 @@ DOWN = (
 RPC_ERROR = "<error>\n<error_num>-1</error_num>\n<error_msg>{}</error_msg>\n</error>"
 
 
+def _is_left_unread(request: bytes, answer: bytes) -> bool:
+    """BOINC's upload handler reads nothing if it refuses uploads, or else one buffer beyond the query."""
+    return answer == NO_UPLOADS or len(request.partition(b"<get_file_size>")[2]) > 4096
+
+
 def _usual_pages(port: int) -> dict[str, str]:
     return {
         "": PAGE.format(port=port),
@@ -63,10 +68,9 @@ class Web:
                     self.end_headers()
                 elif self.path.endswith("/cgi"):
                     self.do_GET()
-                elif len(body.partition(b"<get_file_size>")[2]) > 1 << 16:
-                    # BOINC's handler stops reading there. Apache's mod_cgid then drops the connection.
-                    self.close_connection = True
-                elif b"<get_file_size>" in body:
+                elif b"<get_file_size>" in body and _is_left_unread(body, web.result_answer):
+                    self.close_connection = True  # as Apache's mod_cgid does
+                elif b"<get_file_size>" in body or not body:
                     self._send(413 if len(body) > web.largest_result else 200, web.result_answer)
                 elif b"query_batches" in body:
                     self._send(200, b"<query_batches>\n</query_batches>")

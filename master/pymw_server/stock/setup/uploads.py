@@ -17,7 +17,7 @@ from pymw.cli.findings import Finding, fault, ok
 from pymw.errors import KeyFileError, ProjectError
 from pymw.terminal import in_a_line
 
-from pymw_server.stock.client_requests import post, post_as_client
+from pymw_server.stock.client_requests import Answer, post, post_as_client
 
 _TIMEOUT = 15  # seconds without progress
 _REQUEST = "<pymw_check><nothing/></pymw_check>"  # PHP takes an empty element for a failure to parse
@@ -31,6 +31,7 @@ _SIZE_QUERY = b"""<data_server_request>
 </data_server_request>
 """
 _HANDLER_ERROR = re.compile(r"<status>-?[1-9]\d*</status>\s*<message>([^<]{0,200})")
+_NO_COMMAND = "no command"  # what a working handler answers to an empty request
 _FILE_SIZES = (limits.LARGEST_UPLOAD, 4_000_000, limits.LARGEST_PIECE, 1_000_000, limits.SMALLEST_PIECE)
 _FILE_LIMIT = "upload_max_filesize in its php.ini"
 _FOR_PROGRAMS = "see what the project needs in docs/owners/remote.md, and the web server's error log"
@@ -38,10 +39,7 @@ _FOR_PROGRAMS = "see what the project needs in docs/owners/remote.md, and the we
 
 def check_results(upload_url: str) -> Iterator[Finding]:
     """Begin to upload a result as a client does, with the size of a large one. Raises ProjectError."""
-    # The padding comes first. The handler stops reading at the query, and Apache's mod_cgid then breaks the
-    # connection if much of the request is left.
-    padded = (b"\n" + _SIZE_QUERY).rjust(limits.LARGEST_UPLOAD)
-    answer = post_as_client(upload_url, _TIMEOUT, padded)
+    answer = _ask_handler(upload_url)
     if setting := limits.exceeded_setting(answer.status, ""):
         yield fault(
             f"{upload_url} refuses results of {size(limits.LARGEST_UPLOAD)}, so their tasks never end",
@@ -57,6 +55,22 @@ def check_results(upload_url: str) -> Iterator[Finding]:
         )
     else:
         yield ok(f"{upload_url} answers clients that upload results")
+
+
+def _ask_handler(upload_url: str) -> Answer:
+    """Return the upload handler's answer to a large request. Raises ProjectError.
+
+    Apache's mod_cgid breaks the connection if the handler leaves a part of the request unread.
+    """
+    padded = (b"\n" + _SIZE_QUERY).rjust(limits.LARGEST_UPLOAD)  # it stops reading after the query
+    try:
+        return post_as_client(upload_url, _TIMEOUT, padded)
+    except ProjectError:
+        answer = post_as_client(upload_url, _TIMEOUT, b"")  # it reads nothing if it refuses all uploads
+        refusal = _HANDLER_ERROR.search(answer.text)
+        if refusal is None or refusal[1] == _NO_COMMAND:
+            raise
+        return answer
 
 
 def check(master_url: str) -> Iterator[Finding]:

@@ -68,7 +68,9 @@ def test_values_exceptions_and_streams_come_back(server: RealServer, open_interf
         assert len(big.result(SOON)) == 800_000
         status = master.status()["interface"]
         assert (status["done"], status["failed"], status["unsent"]) == (3, 0, 0)
-        assert status["wus_need_assimilate"] >= 3  # they are kept until they are fetched
+        assert "wus_need_assimilate" in status  # one of the whole project's counts
+        open_batches = "SELECT id FROM batch WHERE state <> 4"
+        server.wait_for(lambda: not server.database.rows(open_batches), SOON, "collected jobs to be released")
 
 
 def test_a_command_line_arrives_as_it_was_written(server: RealServer, open_interface: Open) -> None:

@@ -16,7 +16,6 @@ _OLDER = (
     f"UPDATE batch_tally SET created = created - {SECONDS}, ended = ended - {SECONDS}",
     f"UPDATE time_account SET updated = updated - {SECONDS}",
     f"UPDATE minutely SET minute = minute - {SECONDS // 60}",
-    f"UPDATE further_calls SET period = period - {SECONDS // 60} WHERE unit = 60",
     f"UPDATE run_time SET day = day - {DAYS}",
     f"UPDATE host_file SET used = used - {SECONDS} WHERE used > 0",
     f"UPDATE host SET last_rpc = last_rpc + {SECONDS} WHERE last_rpc < 0",  # negative once it has left

@@ -31,7 +31,7 @@ NAMED_ON_VOLUNTEER = {
     "job_log_*": "BOINC's job log",
     "client.log": "BOINC's messages",
 }
-NAMED_TABLES = ("hourly", "further_calls")  # the counts of each hour
+NAMED_TABLES = ("hourly",)  # the counts of each hour
 
 
 class LastingProject(pools.Volunteers):

@@ -26,9 +26,9 @@ function span(seconds) {
   return seconds < 7200 ? `${Math.round(seconds / 60)} minutes` : `${Math.round(seconds / 3600)} hours`;
 }
 
-function showTasksDone(id, count) {
+function showJobsDone(id, count) {
   $(id).textContent = number(count);
-  $(id).previousElementSibling.textContent = count === 1 ? "task done" : "tasks done";
+  $(id).previousElementSibling.textContent = count === 1 ? "job done" : "jobs done";
 }
 
 // Screen readers repeat a status whenever it is set.
@@ -71,7 +71,7 @@ function showTask({ name, transfer, fraction, cpu, saved }) {
 function showTotals() {
   const { done = 0, cpu = 0, credit = 0 } = totals,
     unfinished = [...seconds.values()].reduce((sum, each) => sum + each, 0);
-  showTasksDone("done", done);
+  showJobsDone("done", done);
   $("cpu").textContent = span(cpu + unfinished);
   $("credit").textContent = number(credit);
 }
@@ -80,7 +80,7 @@ async function showEverybody() {
   try {
     if (document.hidden) return;
     const { connected, results, credit, work } = JSON.parse(await requestText($("everybody").dataset.url));
-    showTasksDone("results", results);
+    showJobsDone("results", results);
     $("connected").textContent = number(connected);
     $("all-credit").textContent = number(credit);
     $("work").hidden = !work;

@@ -81,7 +81,9 @@ def test_status_counts_calls_whose_jobs_are_gone_and_names_the_jobs_that_run(
             client.finish(next(iter(client.tasks)))
             client.ask(1)
         project.forget("sweep")
-        assert first_line().startswith("tasks: 0 waiting, 0 running; results since the project began: 40;")
+        assert first_line().startswith(
+            "tasks: 0 waiting, 0 running; jobs computed since the project began: 2;"
+        )
 
 
 @pytest.mark.usefixtures("running")

@@ -86,7 +86,7 @@ def test_the_owner_signs_in_sees_why_a_task_failed_and_cancels_another(
         sign_in(browser, url, project.owner_key())
         browser.sees("Why attempts fail")
         browser.click("nav a[href$=failed]")
-        browser.click("tbody tr:last-child a")
+        browser.click("tbody tr:last-child a[href*=task]")
         browser.sees("MemoryError: too much")
         browser.sees("<script>alert(1)</script>")
         browser.open(f"{url}owner/task/560")

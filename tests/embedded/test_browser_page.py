@@ -153,15 +153,13 @@ def test_progress_counts_the_calls_of_a_map(
         ) as master,
     ):
         master.submit(math.sqrt, 1)  # by URL, this is a batch by itself
-        wait_for(lambda: "0 of 1<" in batches(site), "the task", 30, str)
+        wait_for(lambda: "0 of 1 task<" in batches(site), "the task", 30, str)
         values = master.map(math.sqrt, range(2999))
-        wait_for(lambda: "0 of 3\N{NARROW NO-BREAK SPACE}000 calls" in batches(site), "the calls", 30, str)
+        wait_for(lambda: "0 of 3\N{NARROW NO-BREAK SPACE}000 tasks" in batches(site), "the calls", 30, str)
         work = site.get("/pymw/browser/everybody.json").json()["work"]
         master.cancel()
         del values
     assert (work["ended"], work["calls"]) == (0, 3000)
-    with project._reading() as db:
-        assert db.execute("SELECT * FROM batch_calls").fetchall() == []
 
 
 def batches(site: Site) -> str:

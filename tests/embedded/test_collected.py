@@ -145,7 +145,7 @@ def test_only_the_latest_jobs_and_failures_stay_but_all_count(project, new_clien
     assert [(each.function, each.done) for each in project.account().functions] == [("f", 20)]
     with project._reading() as db:
         page = listings.batch(db, "program")
-    assert (page["tasks"], page["done"], page["failed"], page["calls_ended"]) == (21, 20, 1, 21)
+    assert (page["jobs"], page["done"], page["failed"]) == (21, 20, 1)
     assert project.damage() == []
     project.forget("program")
     assert project.counts().workunits == 0 and rows(project, "SELECT * FROM collected") == []

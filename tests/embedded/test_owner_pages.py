@@ -38,7 +38,7 @@ def test_the_cookie_is_not_the_key_and_is_hidden_from_scripts_and_other_sites(fu
     cookie = full.sign_in().headers["set-cookie"]
     assert "HttpOnly" in cookie and "SameSite=strict" in cookie and "Path=/pymw/owner" in cookie
     assert full.project.owner_key() not in cookie and "Secure" not in cookie
-    assert "Running tasks" in read(full, f"{OWNER}/running")
+    assert "Running jobs" in read(full, f"{OWNER}/running")
 
 
 def test_over_https_the_cookie_is_marked_secure(project: Project) -> None:
@@ -195,7 +195,7 @@ def test_pages_follow_one_another_to_the_end(
     seen, address = list[str](), f"{OWNER}/{page}"
     while True:
         text = read(full, address)
-        seen += re.findall(r'scope="row">\s*(?:<a href=")?([^" <]+)', text)
+        seen += re.findall(r'scope="row">\s*(?:<a href=")?([^" <–]+)', text)
         following = re.search(r'<a href="(\?[^"]+)" rel="next"', text)
         if following is None:
             break

@@ -92,9 +92,9 @@ def test_the_figures_are_those_of_the_project(full: Site) -> None:
     page = read(full, "/pymw/")
     counts = dict(re.findall(r"<dt>([^<]+)</dt><dd>([^<]+)</dd>", page))
     assert counts["tasks waiting or running"] == "48"
-    assert counts["results since the project began"] == "528"
+    assert counts["jobs computed since the project began"] == "528"
     assert page.count("14\N{NO-BREAK SPACE}minutes of work on ") == 5
-    assert int(counts["results in the last 24 hours"]) > 100
+    assert int(counts["jobs computed in the last 24 hours"]) > 100
     assert re.search('role="img" aria-labelledby="plot plot-says">\n<title id="plot-says">5', page)
     assert "Linux, 64-bit x86" in page and "odd-one" in page
 

@@ -55,6 +55,14 @@ def test_each_program_is_cancelled_by_the_name_that_status_shows(project, comman
     assert command("cancel", "--batch", FIRST) == "cancelled 0 workunits\n"
 
 
+@pytest.mark.parametrize("name", ["sweep", "sweep #3f2a", FIRST])
+def test_a_program_s_name_includes_all_its_submissions_by_url(project, command, submit, name):
+    for number in (1, 2, 3):
+        submit(f"{FIRST}_{number}", batch=f"{FIRST}_{number}", function="fit" if number < 3 else "plot")
+    assert command("cancel", "--batch", f"{FIRST}_1") == "cancelled 1 workunit\n"
+    assert command("cancel", "--batch", name) == "cancelled 2 workunits\n"
+
+
 def test_a_program_s_name_includes_the_earlier_starts_that_it_continues(project, command, program):
     program(FIRST)
     program(SECOND)

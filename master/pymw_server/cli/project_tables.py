@@ -99,7 +99,8 @@ def _print_counts(counts: Counts, account: TaskAccount) -> None:
     """Print the tasks, and then the workunits, which are gone once their program has ended."""
     print(
         f"tasks: {account.count('waiting'):,} waiting, {account.count('running'):,} {account.running_label}; "
-        f"results since the project began: {account.results:,}; app versions: {counts.app_versions}"
+        f"jobs computed since the project began: {account.results:,}; "
+        f"app versions: {counts.app_versions}"
     )
     if counts.workunits:
         unfinished = counts.workunits - counts.succeeded - counts.failed

@@ -13,7 +13,15 @@ from pymw.tasks import task_keys
 
 from pymw_server.embedded import signing_key, task_key_files, upload_secrets
 from pymw_server.embedded.project import Project, app_versions_in
-from pymw_server.embedded.records import accounts, app_versions, bans, owners_builds, packaging, printed_names
+from pymw_server.embedded.records import (
+    accounts,
+    app_versions,
+    bans,
+    functions,
+    owners_builds,
+    packaging,
+    printed_names,
+)
 from pymw_server.embedded.records.app_versions import AppVersion
 from pymw_server.embedded.records.bans import AccountSummary
 
@@ -126,6 +134,9 @@ class Administration(Project):
                 except printed_names.UnknownName as error:
                     unknown.append(str(error))
         cancelled = self.cancel(names) + sum(self.cancel(batch=batch) for batch in sorted(batches))
+        if cancelled:
+            with self._writing() as db:
+                functions.expire(db, names, batches)
         return Cancellation(cancelled, unknown)
 
     def ban(self, *, account: str = "", computer: int | str = 0, lift: bool = False) -> None:

@@ -30,7 +30,7 @@ from pymw.boinc.protocol.task_messages import TaskMessages
 from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.errors import ProjectConflict, ProjectError
 from pymw.system import files, full_disks
-from pymw.tasks.counts import FunctionCounts, total
+from pymw.tasks.counts import FunctionCounts
 from pymw.terminal import typed
 from pymw_packager.layers.targets import Target
 from pymw_packager.user_path import user_path
@@ -499,11 +499,10 @@ class Project:
         Args:
             earlier: The batches of the programs whose jobs it has adopted.
         """
-        sums = total(counts.values())
         with self._writing() as db:
             functions.note(db, batch, counts, time.time(), earlier)
             programs.renew_lease(db, batch, time.time())
-            return tallies.note_calls(db, batch, sums.ended, sums.submitted)
+            return tallies.has_batch(db, batch)
 
     def account(self) -> waiting.TaskAccount:
         """Return where the project's tasks are: their numbers by function, and why they wait."""

@@ -4,6 +4,8 @@ The project sees jobs, and triggers count them (triggers.py). But a job may hold
 which fail, and most calls wait in the program. So a running program replaces the counts with its own.
 The calls that wait in a program end with it. If it is started again with its run, the new program counts the
 jobs that it has adopted, and both are shown as one.
+
+Every number of tasks on a page or in `status` comes from here. All other counts are of jobs (tallies.py).
 """
 
 from __future__ import annotations
@@ -64,6 +66,13 @@ INSERT INTO function_time (program, function, busy, busy_until)
 SELECT {program_of("workunit")}, function, :seconds, :now FROM workunit WHERE id = :workunit
 ON CONFLICT (program, function) DO UPDATE SET
     busy = busy + max(0, min(:seconds, :now - busy_until)), busy_until = :now"""
+# All jobs of a batch are from one program. With 0, a report is older than any lease.
+_EXPIRE = f"""
+UPDATE function_time SET noted = 0 WHERE coalesce(successor, program) IN (
+    SELECT coalesce(successor, program) FROM function_time WHERE program IN (
+        SELECT {program_of("workunit")} FROM workunit
+        WHERE name IN (SELECT value FROM json_each(:jobs))
+            OR id IN (SELECT (SELECT max(id) FROM workunit WHERE batch = value) FROM json_each(:batches))))"""
 _TRANSFERS = 30.0  # seconds that a task may take besides its run time; anything more is a pause
 _NOTE = "UPDATE function_tally SET reported = ?, done = ?, failed = ? WHERE program = ? AND function = ?"
 
@@ -99,6 +108,16 @@ class FunctionSummary:
         return self.waiting + self.running + self.done + self.failed
 
 
+@dataclass(frozen=True, slots=True)
+class Progress:
+    """How far a program is with all its functions. The attributes are as in FunctionSummary."""
+
+    tasks: int = 0
+    ended: int = 0
+    busy: float = 0.0
+    is_open: bool = False
+
+
 def note(
     db: sqlite3.Connection,
     program: str,
@@ -122,6 +141,14 @@ def note(
             db.execute(_NOTE_TIME, (*key, False, 0.0, None))
 
 
+def expire(db: sqlite3.Connection, jobs: Collection[str] = (), batches: Collection[str] = ()) -> None:
+    """Stop believing the programs of the jobs and batches that the owner has cancelled.
+
+    Such a program has often been killed, so only its open jobs count. One that runs soon reports again.
+    """
+    db.execute(_EXPIRE, {"jobs": json.dumps(list(jobs)), "batches": json.dumps(list(batches))})
+
+
 def note_work(db: sqlite3.Connection, workunit: int, elapsed: float, sent: float, now: float) -> None:
     """Record that a result of a workunit, sent at this unix time, has come back after running this long."""
     seconds = max(0.0, min(elapsed + _TRANSFERS, now - sent))
@@ -134,6 +161,46 @@ def summaries(db: sqlite3.Connection, since: float, now: float) -> list[Function
     Args:
         since: The unix time after which a computer must have asked for its tasks to count as running.
     """
+    functions = [summary for summary, _ in _with_rows(db, since, now)]
+    return sorted(functions, key=lambda each: (each.waiting + each.running == 0, -each.created))
+
+
+def progress(db: sqlite3.Connection, batches: Collection[str], now: float) -> dict[str, Progress]:
+    """Return the progress of each batch's program, or of the later start that continues it."""
+    by_program = defaultdict(list)
+    for summary, rows in _with_rows(db, math.inf, now):
+        for row in rows:
+            by_program[row["program"]].append(summary)
+    return {batch: _progress(by_program.get(program_of_batch(batch, by_program), ())) for batch in batches}
+
+
+def _progress(functions: Sequence[FunctionSummary]) -> Progress:
+    if not functions:
+        return Progress()
+    # Computers may have worked on several functions at once.
+    elapsed = max(each.ended for each in functions) - min(each.created for each in functions) + 1
+    return Progress(
+        tasks=sum(each.tasks for each in functions),
+        ended=sum(each.done + each.failed for each in functions),
+        busy=min(elapsed, sum(each.busy for each in functions)),
+        is_open=any(each.is_open for each in functions),
+    )
+
+
+def program_of_batch(batch: str, programs: Collection[str]) -> str:
+    """Return the one of these programs that a batch belongs to; the batch itself if there is none.
+
+    A program's batch has its name. But by URL, each submission is a batch PROGRAM_NUMBER.
+    """
+    program, _, number = batch.rpartition("_")
+    is_submission = batch not in programs and number.isdecimal() and program in programs
+    return program if is_submission else batch
+
+
+def _with_rows(
+    db: sqlite3.Connection, since: float, now: float
+) -> list[tuple[FunctionSummary, list[sqlite3.Row]]]:
+    """Return each function's summary, with the rows that it stands for."""
     rows = db.execute(_FUNCTIONS, {"expiry": now - LEASE_SECONDS}).fetchall()
     gone = sorted({row["program"] for row in rows if row["is_expired"]})
     running = _calls(db, _RUNNING, since=since) if since < math.inf else {}
@@ -141,8 +208,7 @@ def summaries(db: sqlite3.Connection, since: float, now: float) -> list[Function
     groups = defaultdict(list)
     for row in rows:
         groups[row["shown_as"], row["function"]].append(row)
-    functions = [_summary(group, running, left_behind) for group in groups.values()]
-    return sorted(functions, key=lambda each: (each.waiting + each.running == 0, -each.created))
+    return [(_summary(group, running, left_behind), group) for group in groups.values()]
 
 
 def running_jobs(db: sqlite3.Connection, since: float) -> int:

@@ -9,14 +9,15 @@ from __future__ import annotations
 import re
 import sqlite3
 from collections import defaultdict
-from collections.abc import Mapping
+from collections.abc import Callable, Collection, Mapping
+from functools import partial
 from typing import TypeVar
 
 from pymw.boinc.protocol.job_names import label_of, mark_of
 from pymw.errors import ProjectError
 from pymw.terminal import in_a_line, typed
 
-from pymw_server.embedded.records import database
+from pymw_server.embedded.records import database, functions
 from pymw_server.embedded.records.schema import HAS_LEFT
 
 T = TypeVar("T")
@@ -57,25 +58,34 @@ def batches(db: sqlite3.Connection, name: str) -> set[str]:
     stored = [row["batch"] for row in db.execute("SELECT batch FROM batch_tally")]
     if name in stored:
         return {name}
-    shown = _shown_batches(db)
+    programs = {row["program"] for row in db.execute("SELECT program FROM function_tally")}
+    program_of = partial(functions.program_of_batch, programs=programs)
+    meant = _programs(db, name, _shown_programs(db, program_of), set(map(program_of, stored)))
+    return {batch for batch in stored if program_of(batch) in meant}
+
+
+def _programs(
+    db: sqlite3.Connection, name: str, shown: Mapping[str, set[str]], stored: Collection[str]
+) -> set[str]:
+    """Return the program with this label, and those that it continues. Raises ProjectError."""
     wanted = in_a_line(name)
-    named = [batch for batch in shown if wanted == (label_of(batch) or NO_NAME)]
-    # The owner's pages also list the batches that a later start has adopted, and always with their marks.
-    named = named or [batch for batch in stored if _marked(batch).replace(" ", "") == wanted.replace(" ", "")]
-    is_clear = len({_marked(batch) for batch in named}) == len(named)
-    matches = {_marked(batch) if is_clear else batch: batch for batch in named}
+    named = [each for each in shown if wanted in (each, label_of(each) or NO_NAME)]
+    # The owner's pages also list the programs that a later start has adopted, and always with their marks.
+    named = named or [each for each in stored if _marked(each).replace(" ", "") == wanted.replace(" ", "")]
+    is_clear = len({_marked(each) for each in named}) == len(named)
+    matches = {_marked(each) if is_clear else each: each for each in named}
     remedy = f"`pymw project status {typed_folder(db)}` lists those that have jobs"
-    batch = _only(matches, "program", name, remedy)
-    return shown.get(batch, {batch})
+    program = _only(matches, "program", name, remedy)
+    return shown.get(program, {program})
 
 
-def _shown_batches(db: sqlite3.Connection) -> dict[str, set[str]]:
-    """Return each batch that `status` shows, with all that it stands for: itself, and those it continues."""
+def _shown_programs(db: sqlite3.Connection, program_of: Callable[[str], str]) -> dict[str, set[str]]:
+    """Return each program that `status` shows, with all that it stands for: itself and earlier starts."""
     newest: dict[tuple[str, str], str] = {}
     shown = defaultdict(set)
     for row in db.execute(_CONTINUED):
-        batch = newest.setdefault((row["shown_as"], row["function"]), row["batch"])
-        shown[batch].add(row["batch"])
+        program = program_of(row["batch"])
+        shown[newest.setdefault((row["shown_as"], row["function"]), program)].add(program)
     return dict(shown)
 
 

@@ -505,7 +505,7 @@ CREATE TABLE batch_tally (
 ) WITHOUT ROWID;
 CREATE INDEX batch_tally_removed ON batch_tally (removed_done + removed_failed);
 
--- How far a batch's program says it is, in calls, of which a workunit may have many.
+-- No longer used, like `further_calls`. Both can go when SCHEMA is raised for another reason.
 CREATE TABLE batch_calls (
     batch TEXT PRIMARY KEY, calls INTEGER NOT NULL, calls_ended INTEGER NOT NULL
 ) WITHOUT ROWID;
@@ -514,7 +514,6 @@ CREATE TABLE batch_calls (
 CREATE TABLE hourly (hour INTEGER PRIMARY KEY, good INTEGER NOT NULL, bad INTEGER NOT NULL);
 CREATE TABLE minutely (minute INTEGER PRIMARY KEY, good INTEGER NOT NULL, bad INTEGER NOT NULL);
 
--- The calls of the good results besides their first ones, in periods of `unit` seconds.
 CREATE TABLE further_calls (
     unit INTEGER NOT NULL, period INTEGER NOT NULL, calls INTEGER NOT NULL, PRIMARY KEY (unit, period)
 ) WITHOUT ROWID;

@@ -97,7 +97,7 @@ class TaskAccount:
         functions: Their numbers, for each function of each program.
         waits: Why those that wait do so.
         running_jobs: The number of jobs that have the running tasks.
-        results: The number of tasks with a good result, including those that programs have removed.
+        results: The number of successful results of jobs, including those that programs have removed.
     """
 
     functions: Sequence[FunctionSummary]
@@ -136,7 +136,8 @@ def account(db: sqlite3.Connection, settings: Settings, now: float, stopped: str
         census.add(
             [(reason, calls[name]) for name, reason in reasons.items() if not reason.is_running], total
         )
-    return TaskAccount(summaries, census.shares(), functions.running_jobs(db, since), tallies.values(db))
+    successes, _ = tallies.totals(db)
+    return TaskAccount(summaries, census.shares(), functions.running_jobs(db, since), successes)
 
 
 def warnings(db: sqlite3.Connection, settings: Settings, now: float) -> list[str]:

@@ -115,9 +115,8 @@ def _end_comparison(fields: Fields, db: sqlite3.Connection, now: float) -> tuple
 
 
 def _note_calls(fields: Fields, db: sqlite3.Connection, now: float) -> tuple[str, Leftovers]:
-    ended, calls = (fields.integer(name, high=2**53) for name in ("ended", "calls"))
     batch = fields.name("batch_name")
-    exists = tallies.note_calls(db, batch, ended, calls)
+    exists = tallies.has_batch(db, batch)
     # A program's first batch is PROGRAM_1.
     counts = job_format.read_counts(fields.get("functions", ""))
     functions.note(

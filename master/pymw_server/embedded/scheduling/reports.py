@@ -31,7 +31,6 @@ from pymw_server.embedded.records import (
     processor_time,
     sandboxes,
     shared_disks,
-    tallies,
 )
 from pymw_server.embedded.scheduling import paces, volunteer_disk
 from pymw_server.embedded.scheduling.request import ReportedResult, SchedulerRequest, UploadedFile
@@ -273,7 +272,6 @@ def _learn(
         finished_calls = max(digest.calls for digest in arrived)
         calls = finished_calls if 0 < finished_calls < row["calls"] else row["calls"]
         paces.note(db, workunit, host, seconds, calls, memory, now)
-        tallies.note_success(db, calls, now)
 
 
 def _may_differ(

@@ -1,6 +1,6 @@
 """Public figures of a project: how much is done, on what kinds of computers, and what taking part costs.
 
-They contain no personal data. Tasks and results are counted in calls, of which one job may have many.
+They contain no personal data. Tasks are calls, of which one job may have many. Results are those of jobs.
 """
 
 from __future__ import annotations
@@ -183,14 +183,17 @@ def connected(db: sqlite3.Connection, settings: Settings, now: float) -> int:
 
 def of_everybody(db: sqlite3.Connection, settings: Settings, now: float) -> dict[str, object]:
     """Return the totals of all volunteers, and the progress of the newest batch that browsers can help."""
-    unfinished = (row for row in listings.batches(db, "").rows if row["done"] + row["failed"] < row["tasks"])
+    unfinished = (row for row in listings.batches(db, "").rows if row["done"] + row["failed"] < row["jobs"])
     row = next((row for row in unfinished if _runs_in_browsers(db, row["batch"])), None)
+    work = None
+    if row is not None:
+        progress = functions.progress(db, [row["batch"]], now)[row["batch"]]
+        work = {"name": display.batch(row["batch"]), "ended": progress.ended, "calls": progress.tasks}
     return {
         "connected": connected(db, settings, now),
-        "results": tallies.totals(db)[0],  # jobs, as a browser counts its own: it does not know their calls
+        "results": tallies.totals(db)[0],
         "credit": db.execute("SELECT total(credit) FROM host WHERE credit > 0").fetchone()[0],
-        "work": row
-        and {"name": display.batch(row["batch"]), "ended": row["calls_ended"], "calls": row["calls"]},
+        "work": work,
     }
 
 
@@ -212,7 +215,7 @@ def read(db: sqlite3.Connection, account_names: bool, now: float) -> Figures:
         plot=plots.read(db, now),
         active=active(db, now),
         day=results_of_day(db, now),
-        total=tallies.values(db),
+        total=tallies.totals(db)[0],
         platforms=_platforms(db, now),
         top=[
             TopComputer(

@@ -48,22 +48,11 @@ _FAILED = f"""
 SELECT {_COLUMNS} FROM workunit WHERE (error_mask != 0 OR raised) AND id < ? ORDER BY id DESC LIMIT ?"""
 _NEWEST = f"SELECT {_COLUMNS} FROM workunit WHERE id < ? ORDER BY id DESC LIMIT ?"
 _OF_BATCH = f"SELECT {_COLUMNS} FROM workunit WHERE batch = ? AND id < ? ORDER BY id DESC LIMIT ?"
-_TIMES_OF_BATCH = """FROM function_tally JOIN function_time USING (program, function)
-    WHERE program IN (batch_tally.batch, rtrim(rtrim(batch_tally.batch, '0123456789'), '_'))"""
-_WITH_REMOVED = """
-SELECT batch, created, ended, tasks + removed_done + removed_failed AS tasks, done + removed_done AS done,
+_JOBS_OF_BATCHES = """
+SELECT batch, created, tasks + removed_done + removed_failed AS jobs, done + removed_done AS done,
     failed + removed_failed AS failed FROM batch_tally"""
-# Progress counts calls if the program reports them: a map puts many into a workunit, and makes few at a time.
-# By URL, each submission is a batch NAME_1, NAME_2..., and the program's calls are noted with the first.
-_PROGRESS = f"""
-SELECT batch_tally.*, coalesce(calls, tasks) AS calls, coalesce(calls_ended, done + failed) AS calls_ended,
-    (SELECT min(total(busy), max(ended) - min(created) + 1) {_TIMES_OF_BATCH}) AS busy,
-    (SELECT max(is_open) {_TIMES_OF_BATCH}) AS is_open
-FROM ({_WITH_REMOVED}) AS batch_tally
-LEFT JOIN (SELECT batch AS noted, calls, calls_ended FROM batch_calls)
-    ON noted IN (batch, rtrim(batch, '0123456789') || '1')"""
-_BATCHES = f"{_PROGRESS} WHERE (created, batch) < (?, ?) ORDER BY created DESC, batch DESC LIMIT ?"
-_BATCH = f"{_PROGRESS} WHERE batch = ?"
+_BATCHES = f"{_JOBS_OF_BATCHES} WHERE (created, batch) < (?, ?) ORDER BY created DESC, batch DESC LIMIT ?"
+_BATCH = f"{_JOBS_OF_BATCHES} WHERE batch = ?"
 _RETRIES = f"""
 SELECT result.id, result.workunit, result.created, {_NAMED}
 FROM result JOIN workunit ON workunit.id = result.workunit
@@ -131,14 +120,14 @@ def newest(db: sqlite3.Connection, after: str, batch: str | None = None) -> Page
 
 
 def batches(db: sqlite3.Connection, after: str) -> Page:
-    """Return batches, the newest first, with their progress."""
+    """Return batches, the newest first, with their numbers of jobs."""
     created, _, name = after.partition(",")
     start = (_pair(created, (1e300, 0))[0], name[:200])
     return _page(db, _BATCHES, start, lambda row: f"{row['created']!r},{row['batch']}")
 
 
 def batch(db: sqlite3.Connection, name: str) -> sqlite3.Row | None:
-    """Return the progress of a batch."""
+    """Return a batch's numbers of jobs."""
     row: sqlite3.Row | None = db.execute(_BATCH, (name,)).fetchone()
     return row
 

@@ -28,19 +28,19 @@ def read(db: sqlite3.Connection, settings: Settings, folder: Path) -> str:
             _family(
                 "pymw_tasks",
                 "gauge",
-                "Tasks that the project has, by state.",
+                "Jobs that the project has, by state. A job may hold many calls.",
                 {'state="open"': unfinished, 'state="done"': tally.succeeded, 'state="failed"': tally.failed},
             ),
             _family(
                 "pymw_results",
                 "gauge",
-                "Copies of tasks that wait for a computer, or that a computer has.",
+                "Copies of jobs that wait for a computer, or that a computer has.",
                 {'state="waiting"': tally.unsent, 'state="in_progress"': tally.in_progress},
             ),
             _family(
                 "pymw_results_received_total",
                 "counter",
-                "Results received from computers.",
+                "Results of jobs received from computers.",
                 {'outcome="success"': good, 'outcome="error"': bad},
             ),
             _family("pymw_computers", "gauge", "Computers that have asked in the last day.", {"": computers}),

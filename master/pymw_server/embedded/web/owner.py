@@ -262,9 +262,9 @@ class OwnerPages:
         causes, summaries = await self._read(
             lambda db: (problems.causes(db), functions.summaries(db, math.inf, time.time()))
         )
-        failed = sum(function.failed for function in summaries)
+        failing = [function for function in summaries if function.failed]
         return await self._listing(
-            http, "failed.html", listings.failed, causes=causes, failed=failed, reasons={}
+            http, "failed.html", listings.failed, causes=causes, failing=failing, reasons={}
         )
 
     async def _computers(self, http: Request) -> Response:
@@ -284,18 +284,26 @@ class OwnerPages:
         return await self._listing(http, "computer.html", find, computer=computer, shares=shares)
 
     async def _batches(self, http: Request) -> Response:
-        return await self._listing(http, "batches.html", listings.batches)
+        progress = dict[str, functions.Progress]()
+
+        def find(db: sqlite3.Connection, after: str) -> Page:
+            page = listings.batches(db, after)
+            progress.update(functions.progress(db, [row["batch"] for row in page.rows], time.time()))
+            return page
+
+        return await self._listing(http, "batches.html", find, progress=progress)
 
     async def _all(self, http: Request) -> Response:
         if self._session(http) is None:
             return self._render.redirect("owner")
         batch = http.query_params.get("batch")
         batch = None if batch is None else batch[:200]
-        causes, tally = list[Cause](), None
+        causes, tally, progress = list[Cause](), None, None
         if batch is not None:
             causes, tally = await self._read(
                 lambda db: (problems.causes(db, batch), listings.batch(db, batch)),
             )
+            progress = await self._read(lambda db: functions.progress(db, [batch], time.time())[batch])
         reasons = dict[str, Reason]()
 
         def find(db: sqlite3.Connection, after: str) -> Page:
@@ -305,7 +313,7 @@ class OwnerPages:
             return page
 
         content = {"batch": batch, "causes": causes, "batch_tally": tally, "reasons": reasons}
-        return await self._listing(http, "all.html", find, **content)
+        return await self._listing(http, "all.html", find, progress=progress, **content)
 
     async def _listing(
         self, http: Request, template: str, find: Callable[[sqlite3.Connection, str], Page], **content: Any
@@ -337,7 +345,7 @@ class OwnerPages:
             lambda db: (listings.workunit(db, identity), listings.results(db, identity, after, _ATTEMPTS))
         )
         if workunit is None:
-            return self._page("missing.html", session, 404, what="task")
+            return self._page("missing.html", session, 404, what="job")
         name = workunit["name"]
         reasons = await self._read(lambda db: waiting.of_workunits(db, self._settings, [name], time.time()))
         logs = await asyncio.to_thread(
@@ -359,6 +367,7 @@ class OwnerPages:
             return self._render.redirect("owner")
         name = form.get("name", "")
         if await self._writer.run(lambda db: submission.cancel(db, [name])):
+            await self._writer.run(partial(functions.expire, jobs=[name]))
             log.info("the owner cancelled the workunit %r", name)
         identity = form.get("id", "")
         return self._render.redirect(f"owner/task/{identity}" if identity.isdecimal() else "owner/all")
@@ -389,6 +398,8 @@ class OwnerPages:
         # Some at a time, so that clients are answered in between.
         while (step := await self._writer.run(partial(submission.cancel_some, batch=batch, after=last)))[0]:
             last, cancelled = step[0], cancelled + step[1]
+        if cancelled:
+            await self._writer.run(partial(functions.expire, batches=[batch]))
         log.info("the owner cancelled the batch %r: %s", batch, counted(cancelled, "workunit"))
         return self._render.redirect(f"owner/all?{urlencode({'batch': batch})}")
 

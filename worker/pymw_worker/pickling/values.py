@@ -236,7 +236,8 @@ class _Survey(object):
                     _define_by_name(obj)
                     return None
                 changeable[kind] = forms.learn(kind)
-                if kind not in forms.table and lost_classes.is_lost(obj):
+                may_run_code = forms.copies is not None
+                if may_run_code and kind not in forms.table and lost_classes.is_lost(obj):
                     omitted_attributes.report_class(kind)
             if kind in forgetful and added_attributes.of(obj):
                 forms.may_omit_attributes = True

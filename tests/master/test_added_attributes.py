@@ -21,6 +21,8 @@ from pymw.programs.pickles import pickling
 from pymw_worker.pickling import added_attributes, lost_classes, omitted_attributes
 from pymw_worker.task_process.contents import Contents
 
+from tests.master.programs import run_program, write
+
 pytestmark = pytest.mark.moderate
 
 
@@ -344,3 +346,20 @@ def test_a_lost_class_is_a_doubt_on_each_way(master):
         master.submit(len, Label("a")).result()
     with pytest.warns(UserWarning, match="each Dice in the value of .* arrives as an instance of its base"):
         master.submit(lambda: [Dice(1)]).result()
+
+
+IN_A_MODULE = """
+import collections, pickle, pymw, lab
+class Bag(collections.Counter):
+    def __init__(self, *counts): super().__init__(*counts)
+lab.BAG = Bag("a")
+def is_bag(value): return isinstance(value, type(Bag()))
+with pymw.Master(1) as master, open("result", "wb") as file:
+    pickle.dump(master.submit(lambda: is_bag(lab.BAG)).result(), file)
+"""
+
+
+@pytest.mark.slow
+def test_a_constructor_that_calls_super_can_load_a_module_s_variable(tmp_path):
+    write(tmp_path, {"lab.py": "BAG = None"})
+    assert run_program(tmp_path, IN_A_MODULE)

@@ -210,6 +210,8 @@ class Choice(NamedTuple):
     def is_promised(self) -> bool:
         """Return whether the question can be asked, and what-travels.md has no exception for it."""
         thing, question = THINGS[self.home][self.thing], QUESTIONS[self.question]
+        if self.thing == "number's subclass" and self.question == "isinstance":
+            return "argument" in self.way or "value" in self.way  # a standard pool makes a variable anew
         if question.change != "pass":
             return bool(thing.member) and "value" not in self.way
         if question.preparation != "pass":

@@ -84,7 +84,8 @@ def make_groups(
             cache[variables] = _pickle_group(component, snapshot, workers)
         groups.append(cache[variables])
     # Loading an object may run its __setstate__ or __hash__, which may need plain values and functions.
-    groups.sort(key=lambda group: (bool(group.objects), not _has_only_functions(group)))
+    # Its __init__ may need the class in the cell of `super()`. Each group has one list around its values.
+    groups.sort(key=lambda group: (len(group.objects) > 1, not _has_only_functions(group)))
     return groups
 
 

@@ -35,12 +35,21 @@ class _Generator:
 
     def change(self, setter: Callable[..., Any], /, *args: Any, **kwargs: Any) -> None:
         """Call a function that sets the seed or the state."""
-        self._has_drawn = self.has_drawn()
+        self.remember_draws()
         setter(*args, **kwargs)
         state = self._get_state()
         if _lacks_seed(args, kwargs):
             self._unseeded = state
         self._is_seeded = state != self._unseeded  # a call may restore the state that it has found
+
+    def overlook_draws(self) -> None:
+        """Forget the draws since the last call of `remember_draws`."""
+        if not self._is_seeded:
+            self._unseeded = self._get_state()
+
+    def remember_draws(self) -> None:
+        """Note whether it has been used so far."""
+        self._has_drawn = self.has_drawn()
 
     def follow(self, module: Any, name: str) -> None:
         """Replace a module's function that sets the seed or the state."""
@@ -100,6 +109,7 @@ class Watch:
             shared.follow(random, name)
             self._follow_instances(name)
         module._urandom = self._urandom  # for SystemRandom
+        self._overlook_imports()
         if _NUMPY in sys.modules:
             self._follow_numpy(sys.modules[_NUMPY])
         else:  # importing it now would slow each check, and precede the variables that a call sets for it
@@ -108,6 +118,26 @@ class Watch:
     def has_drawn(self) -> bool:
         """Return whether an unseeded generator may have been used."""
         return bool(self.entropies) or any(each.has_drawn() for each in list(self._generators.values()))
+
+    def _overlook_imports(self) -> None:
+        """Ignore what an installed library draws while it is imported, as jax does for its pauses."""
+        bootstrap: Any = sys.modules["importlib._bootstrap"]
+        load = bootstrap._load_unlocked
+
+        def load_and_overlook(spec: Any) -> Any:
+            if "-packages/" not in str(spec.origin):
+                return load(spec)
+            for generator in list(self._generators.values()):
+                generator.remember_draws()
+            bootstrap._load_unlocked = load  # the library's own imports need no further look
+            try:
+                return load(spec)
+            finally:
+                bootstrap._load_unlocked = load_and_overlook
+                for generator in list(self._generators.values()):
+                    generator.overlook_draws()
+
+        bootstrap._load_unlocked = load_and_overlook
 
     def _follow_instances(self, name: str) -> None:
         original = getattr(random.Random, name)

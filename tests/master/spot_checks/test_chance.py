@@ -21,6 +21,8 @@ UNSEEDED = [
     "numpy.random.RandomState().rand()",
     "numpy.random.Generator(numpy.random.Philox()).random()",
     "numpy.random.default_rng(numpy.random.SeedSequence().spawn(2)[1]).random()",
+    "random.random(); import drawing",
+    "import drawing; numpy.random.rand()",
 ]
 SEEDED = [
     "tempfile.TemporaryDirectory().cleanup()",
@@ -33,6 +35,7 @@ SEEDED = [
     "copy.deepcopy(numpy.random.default_rng(1)).random()",
     "copy.deepcopy(numpy.random.RandomState(1)).rand()",
     "import pandas, scipy.stats",
+    "import drawing",
 ]
 
 PROGRAM = """
@@ -50,7 +53,11 @@ for text in sys.argv[1:]:
 """
 
 
-def test_only_draws_without_a_seed_count():
+def test_only_draws_without_a_seed_count(tmp_path, monkeypatch):
+    installed = tmp_path / "site-packages"
+    installed.mkdir()
+    (installed / "drawing.py").write_text("import numpy, random\nnumpy.random.rand(), random.random()")
+    monkeypatch.setenv("PYTHONPATH", str(installed), prepend=":")
     texts = UNSEEDED + SEEDED
     answers = subprocess.check_output([sys.executable, "-c", PROGRAM, *texts], text=True, timeout=280).split()
     assert [text for text, answer in zip(texts, answers, strict=True) if answer == "True"] == UNSEEDED

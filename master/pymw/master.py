@@ -28,7 +28,7 @@ from pymw.interfaces import registry
 from pymw.maps import leaving
 from pymw.maps.chunking import MEASURED, CallSource, Chunking
 from pymw.maps.map_loop import LatestLoop
-from pymw.maps.map_piece import Tasks
+from pymw.maps.map_piece import Pack, Tasks
 from pymw.maps.mapping import Map, ValuesWithFiles, deadline_after, seconds_until
 from pymw.programs.bundles.several_calls import SeveralCalls
 from pymw.programs.command import Command
@@ -99,9 +99,9 @@ class Master(concurrent.futures.Executor):
                 printed, on stderr. True shows the progress everywhere, and False shows neither.
             files_to: The directory for the files that the option `outputs` brings back. The default is
                 `files` in the run's directory, or without a run `pymw_files` in the current directory.
-            spot_check: For "boinc" and "generic", repeat a few calls on this computer, and warn if a value
-                differs. A number, such as 0.1, is the largest share of the values that is checked
-                (docs/scientists/agreement.md).
+            spot_check: For "boinc" and "generic", repeat a few calls on this computer, also in a fork of
+                the program, and warn if a value differs. A number, such as 0.1, is the largest share of the
+                values that is checked (docs/scientists/agreement.md).
             options: Options for all tasks, such as timeout=60; see pymw.Options and Master.options.
 
         Raises:
@@ -192,7 +192,7 @@ class Master(concurrent.futures.Executor):
             RunError: The run cannot be used any more.
         """
         try:
-            task: Future[T] = self._add(self._create(fn, args, kwargs, self._options))
+            task: Future[T] = self._submit(fn, args, kwargs)
         except BaseException as error:
             self._dispatcher.note_exception(error)
             raise
@@ -200,7 +200,21 @@ class Master(concurrent.futures.Executor):
         return task
 
     def _submit_for_map(self, fn: Callable[..., Any], /, *args: Any) -> Future[Any]:
-        return self._add(self._create(fn, args, {}, self._options))
+        return self._submit(fn, args, {})
+
+    def _submit(self, fn: Callable[..., Any], args: tuple[Any, ...], kwargs: dict[str, Any]) -> Future[Any]:
+        task = self._create(fn, args, kwargs, self._options)
+        spot_checks = self._dispatcher.spot_checks
+        if spot_checks is None:
+            return self._add(task)
+        added = None
+        try:
+            spot_checks.ask_program(task, args, kwargs)
+            added = self._add(task)
+        finally:
+            if added is not task:
+                spot_checks.note_cancelled(task)
+        return added
 
     def _create(
         self, fn: Callable[..., Any], args: tuple[Any, ...], kwargs: dict[str, Any], options: Options
@@ -429,13 +443,16 @@ class Master(concurrent.futures.Executor):
         self, fn: Callable[..., Any], in_chunks: bool, stops: bool, returns_errors: bool
     ) -> Tasks:
         """Return what makes tasks of a function's calls. With `stops`, an exception ends a chunk."""
-        chunk = pack = None
+        chunk = None
+        pack: Pack | None = None
         if in_chunks:
             chunk = SeveralCalls(self._as_sent(fn, self._options), stops)
             if not self._interface.in_process:
                 # With files=True, calls share a task only if they run in the program's folder.
                 work = self._functions.get(chunk, self._options.without_named_files)
                 pack = partial(self._interface.pack_one, work)
+                if self._dispatcher.spot_checks:
+                    pack = self._dispatcher.spot_checks.keeping_objects(work, pack)
         retries = self._options.retries
         retry = self.options(retries=retries - 1)._submit_for_map if retries else None
         return Tasks(self._submit_for_map, fn, chunk, pack, self._interface.read, returns_errors, retry)

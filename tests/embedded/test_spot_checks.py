@@ -2,15 +2,18 @@
 
 import os
 import re
+import shutil
 import subprocess
 import sys
+from pathlib import Path
 
 import pymw
 import pytest
 
 from tests.embedded.conftest import opened
+from tests.libraries import hidden_state, models
 from tests.master.programs import write
-from tests.support.soak import more
+from tests.support.soak import more, only_soaking
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
@@ -64,6 +67,13 @@ with pymw.Master("boinc", project=sys.argv[1], spot_check=True, environment=Fals
 """
 
 
+ORDINARY = Path(__file__).parents[2] / "benchmarks" / "ordinary"
+WITH_CHECKS = """
+def _options():
+    return {"interface": "boinc", "project": sys.argv[2], "spot_check": True}
+"""
+
+
 def messages_of(lab, program, *words):
     folder = lab.folder / "study"
     write(folder, {"program.py": program, "lab_plugin_a.py": ""})
@@ -78,10 +88,8 @@ def messages_of(lab, program, *words):
     return done.stderr
 
 
-def test_functions_that_depend_on_their_computer_are_found(boinc_client, packages, tmp_path):
-    with opened(tmp_path, packages, version=packages.get("x86_64-pc-linux-gnu", prefer="embedded")) as lab:
-        lab.add_client()
-        messages = messages_of(lab, UNLIKE)
+def test_functions_that_depend_on_their_computer_are_found(lab_with_layers):
+    messages = messages_of(lab_with_layers, UNLIKE)
     assert "local_time(0) differs on computer 1 (x86_64-pc-linux-gnu, Python 3." in messages
     assert "value is '1970-01-01 00:00:00' there, and '1970-01-01 09:00:00' here" in messages
     assert "value is [] there, and ['lab_plugin_a'] here" in messages
@@ -126,3 +134,49 @@ def test_an_overflow_on_one_32_bit_client_is_found(boinc_client, packages, chroo
     assert "(i686-pc-linux-gnu, Python" in doubt and "dtype=numpy.int64" in doubt
     assert 'value["total"] is -1724114088 there, and 333283335000 here' in doubt
     assert re.search(r"agreed \(\d+ from x86_64-pc-linux-gnu\)", messages)
+
+
+@pytest.fixture
+def lab_with_layers(boinc_client, packages, tmp_path):
+    """A lab with one client, whose tasks get the program's packages."""
+    with opened(tmp_path, packages, version=packages.get("x86_64-pc-linux-gnu", prefer="embedded")) as lab:
+        lab.add_client()
+        yield lab
+
+
+@pytest.mark.timeout(1800)
+@pytest.mark.parametrize("name", more(*hidden_state.OF_ALL_KINDS))
+def test_a_lack_of_state_is_not_the_client_s_fault(lab_with_layers, name):
+    lab = lab_with_layers
+    folder = lab.folder / "study"
+    hidden_state.write_program(folder, name)
+    python = models.HOME.with_name(hidden_state.PROGRAMS[name].libraries) / "bin" / "python"
+    with lab.explaining():
+        command = [python, "program.py", "boinc", lab.project.folder]
+        done = subprocess.run(command, cwd=folder, capture_output=True, text=True, timeout=1500, check=False)
+    assert done.returncode == 0, done.stderr
+    hidden_state.assert_is_found(name, done.stderr)
+
+
+@only_soaking("runs all programs of benchmarks/ordinary")
+@pytest.mark.timeout(7200)
+def test_no_ordinary_program_gets_a_false_alarm(lab_with_layers):
+    lab = lab_with_layers
+    folder = shutil.copytree(ORDINARY, lab.folder / "ordinary")
+    with (folder / "places.py").open("a") as places:
+        places.write(WITH_CHECKS)
+    alarms = {}
+    for program in sorted(folder.glob("[a-z]*.py")):
+        if program.name == "places.py":
+            continue
+        directory = lab.folder / program.stem
+        directory.mkdir()
+        command = [sys.executable, program, "1", lab.project.folder]
+        done = subprocess.run(
+            command, cwd=directory, capture_output=True, text=True, timeout=900, check=False
+        )
+        summaries = re.findall(r"Spot checks: .*", done.stderr)
+        print(program.stem, done.returncode, summaries, flush=True)
+        if done.returncode or not summaries or re.search(r" differs |unconfirmed", done.stderr):
+            alarms[program.stem] = done.stderr[-2000:]
+    assert alarms == {}

@@ -1,13 +1,14 @@
 """A task returns the program's value, or PyMW says that it may not."""
 
 import random
+import re
 import subprocess
 import sys
 from pathlib import Path
 
 import pytest
 
-from tests.master import travelling_things, whole_programs
+from tests.master import lost_state, travelling_things, whole_programs
 from tests.master.programs import RULE_PROGRAMS, copy_rule_program, write
 from tests.support import warm_python
 from tests.support.soak import rounds
@@ -49,6 +50,19 @@ def test_a_thing_that_travels_is_the_same_or_pymw_says_why_not(
     chance = random.Random(f"{interface} {seed}")
     travelling_things.write(tmp_path, travelling_things.choose(chance, THINGS[interface]))
     assert run(tmp_path, interface).stdout == "end\n"
+
+
+@pytest.mark.slow
+@pytest.mark.soak
+@pytest.mark.parametrize("seed", range(rounds(1, 10)))
+def test_a_spot_check_names_exactly_the_calls_whose_variable_has_lost_its_state(
+    tmp_path: Path, seed: int
+) -> None:
+    losing = lost_state.write(tmp_path, seed, rounds(2, 6))
+    messages = run(tmp_path).stderr
+    named = re.findall(r"value is .case (\d+): .* in the task, and .* in your program", messages)
+    assert sorted(map(int, named)) == losing, messages
+    assert f", {len(losing)} differed" in messages and "Not compared" not in messages
 
 
 @pytest.mark.parametrize("interface", ["multicore", pytest.param("generic", marks=pytest.mark.slow)])

@@ -23,7 +23,7 @@ import os, socket, sys
 import driver
 
 def begin(number):
-    if "spot_checks import" in str(sys.orig_argv):
+    if "pymw.spot_checks.protection" in sys.modules:
         return 0
     with socket.create_connection({address}) as connection:
         connection.sendall(b'["call", %d, "%s"]\\n' % (number, os.getenv("PYMW_SLOT", "").encode()))

@@ -65,6 +65,7 @@ if TYPE_CHECKING:
     from pymw.dispatching.printed_output import PrintedOutput
     from pymw.dispatching.repairs.repairer import Repairer
     from pymw.dispatching.waiting_display import Stoppable
+    from pymw.programs.user_function import UserFunction
 
 Settled = tuple[Task, Any, BaseException | None, Ending]
 
@@ -84,6 +85,15 @@ class SpotChecks(Protocol):
 
     def note_submission(self, task: Task, args: tuple[Any, ...]) -> None:
         """Note a task that the program is about to submit."""
+
+    def keeping_objects(self, work: UserFunction, pack: Callable[..., Any]) -> Callable[..., Any]:
+        """Return what packs calls for a chunk, so that `ask_program` gets the program's own objects."""
+
+    def ask_program(self, task: Task, args: tuple[Any, ...], kwargs: dict[str, Any]) -> None:
+        """Make the call of a task that is about to be queued in a fork, if it is its function's first."""
+
+    def note_cancelled(self, task: Task) -> None:
+        """Note that a task will not end with a value."""
 
     def offer(self, settled: list[Settled]) -> None:
         """Look at tasks that have ended, after a run has saved them, and before the program gets them."""
@@ -328,6 +338,8 @@ class Dispatcher(Owner):
 
     def note_cancelled(self, task: Task) -> None:
         self._cancel_work(task)
+        if self.spot_checks:
+            self.spot_checks.note_cancelled(task)
         self.checkpoints.remove([task])
         self._count({(task.work.name, "cancelled"): 1})
 
@@ -578,6 +590,10 @@ class Dispatcher(Owner):
     @property
     def may_have_values(self) -> bool:
         """Whether a new task may get a stored value, so that it does not matter if it could run."""
+        return False
+
+    def has_saved(self, task: Task) -> bool:
+        """Return whether a new task will get a stored value. Raises RunError."""
         return False
 
     def announce(self, tasks: list[Task]) -> list[Task]:

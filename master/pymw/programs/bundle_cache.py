@@ -153,6 +153,18 @@ class BundleCache:
         self._count_time(cached, started)
         return cached
 
+    def matches_program(self) -> bool:
+        """Return whether the last task would get the same bundle now. Raises FunctionError."""
+        files = self._files_now()
+        if any(cached.matches_program(files) for cached in self._bundles.values()):
+            return True
+        return self._is_current(next(reversed(self._bundles)))
+
+    def _is_current(self, dependencies: Dependencies) -> bool:
+        """Build a bundle again, because some programs always seem changed. Raises FunctionError."""
+        anew = BundleCache(self._function, self._options, self._workers).current(dependencies)
+        return anew.bundle.digest == self._bundles[dependencies].bundle.digest
+
     def covering(self, needed: Dependencies) -> tuple[CachedBundle, Dependencies]:
         """Return a current bundle for arguments with these needs, and the needs that it was built for.
 

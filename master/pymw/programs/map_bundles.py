@@ -89,6 +89,15 @@ class MapBundles(BundleCache):
             self._recent_maps.offer(self._key, self)
         return cached
 
+    def matches_program(self) -> bool:
+        if self._earlier_settings is not None:
+            return False
+        files = self._files_now()
+        # All of them, because a later variant has earlier variables than its snapshot.
+        return all(
+            cached.matches_program(files) or self._is_current(key) for key, cached in self._bundles.items()
+        )
+
     def _may_use(self, cached: CachedBundle) -> bool:
         return True
 

@@ -42,11 +42,13 @@ class PackedCall(NamedTuple):
         item: Their pickle; from `pack_one`, the argument of pymw_worker.wrappers.calls.load.
         modules: The modules that they need and the bundle lacks.
         dependencies: The functions and classes that they need, if the function does not reach them all.
+        objects: The arguments that the pickle has, if a spot check needs them; otherwise None.
     """
 
     item: Any
     modules: frozenset[str]
     dependencies: Dependencies
+    objects: tuple[Any, ...] | None = None
 
 
 class _RecentCall(NamedTuple):
@@ -88,6 +90,10 @@ class UserFunction:
     def size(self) -> int:
         """Return approximately how many bytes it keeps in memory."""
         return self._bundles.size
+
+    def matches_program(self) -> bool:
+        """Return whether its last task has the program's present state. Raises FunctionError."""
+        return self._bundles.matches_program()
 
     def pack(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> tuple[CodeBundle, bytes]:
         """Return the code bundle and the pickled arguments of one call. Raises FunctionError.

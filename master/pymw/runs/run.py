@@ -139,6 +139,10 @@ class RunDispatcher(Dispatcher):
     def may_have_values(self) -> bool:
         return not self._store.empty
 
+    def has_saved(self, task: Task) -> bool:
+        stored = self._find(task.record)
+        return stored is not None and stored.state == store.FINISHED
+
     def identify(self, task: Task, args: tuple[Any, ...], kwargs: dict[str, Any], files: bytes = b"") -> None:
         """Give a new task its key. Raises FunctionError if it cannot have one, or is too large to save."""
         super().identify(task, args, kwargs)

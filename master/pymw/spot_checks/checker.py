@@ -5,31 +5,34 @@ from __future__ import annotations
 import logging
 import sys
 import threading
-from collections import defaultdict
+from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
 from typing import Any
 
 from pymw_packager.warn_once import WarnOnce
 
-from pymw import results
 from pymw.dispatching.dispatcher import Dispatcher, Settled
 from pymw.errors import RunError
 from pymw.interfaces.base import Interface, Task
+from pymw.programs.changes.immutable import ATOMS
+from pymw.programs.user_function import PackedCall, UserFunction
 from pymw.runs.store import SPOT_CHECKS
 from pymw.spot_checks import reasons
+from pymw.spot_checks.first_calls import FirstCall, FirstCalls
+from pymw.spot_checks.judge import Judge
 from pymw.spot_checks.reasons import UncheckedError
 from pymw.spot_checks.repeating import Repeater
 from pymw.spot_checks.report import FINAL_REASONS, Report
-from pymw.spot_checks.sampling import Rank, Sample, Sampler, Source
-from pymw.spot_checks.verdicts import Check
+from pymw.spot_checks.sampling import Rank, Sample, Sampler
 from pymw.system import doubts, interrupts
 
 log = logging.getLogger("pymw")
 
 _QUIET_WAIT = 3.0  # seconds for which closing waits without a word, and also for unchecked computers
 _END_TIMEOUT = 2.0  # seconds for the thread to remove its files
-_LONG_CALL = 60.0  # seconds here, after which closing waits for no further run of that function
-_MAX_NAMED = 3  # computers for a function and platform: if all differ, further messages add nothing
+
+_Pack = Callable[[tuple[Any, ...]], PackedCall]
 
 
 class Checker:
@@ -37,18 +40,16 @@ class Checker:
 
     def __init__(self, share: float, interface: Interface, dispatcher: Dispatcher) -> None:
         """Start the thread. `share` is the largest part of the values that it checks after the first ones."""
-        self._interface, self._dispatcher = interface, dispatcher
-        # The reader of generic also warns, and has done so for the same value.
-        self._read = interface.read if interface.on_volunteers else results.read_trusted
+        self._dispatcher = dispatcher
         self._sampler = Sampler(share, "an unnamed platform" if interface.on_volunteers else "generic")
-        self._report = Report(self._sampler)
         self._repeater = Repeater()
         self._warnings = WarnOnce()
-        self._named: defaultdict[Source, dict[str, str]] = defaultdict(dict)  # shown doubts, by computer
         self._lock = threading.RLock()
         self._change = interrupts.Condition(self._lock)
+        self._first_calls = FirstCalls(self._lock, self._wake)
+        self._report = Report(self._sampler, self._first_calls)
+        self._judge = Judge(interface, dispatcher, self._repeater, self._report, self._lock)
         self._running: Rank | None = None
-        self._unconfirmed: tuple[Sample, Check] | None = None  # while a call that differs is repeated
         self._is_stopped = self._has_reported = False
         self._thread = threading.Thread(target=self._work, name="pymw spot checks", daemon=True)
         self._thread.start()
@@ -58,17 +59,59 @@ class Checker:
         with self._lock:
             self._sampler.note_submission(task, args)
 
+    def keeping_objects(self, work: UserFunction, pack: _Pack) -> _Pack:
+        """Return what packs calls for a chunk, so that a fork can make the first one with its own objects."""
+        with self._lock:
+            function, _ = self._sampler.identity(work)
+
+        def pack_and_keep(args: tuple[Any, ...]) -> PackedCall:
+            if self._first_calls.is_chosen(function):
+                return pack(args)
+            return pack(args)._replace(objects=tuple(each for each in args if type(each) not in ATOMS))
+
+        return pack_and_keep
+
+    def ask_program(self, task: Task, args: tuple[Any, ...], kwargs: dict[str, Any]) -> None:
+        """Make the call of a task that is about to be queued in a fork, if it is its function's first."""
+        with self._lock:
+            function, form = self._sampler.identity_of_task(task)
+        if not self._first_calls.is_chosen(function) and not self._dispatcher.has_saved(task):
+            self._first_calls.begin(task, function, form, args, kwargs)
+
+    def note_cancelled(self, task: Task) -> None:
+        """End the fork of a task that will not end with a value."""
+        self._first_calls.abandon(task, "its first call was cancelled")
+
     def offer(self, settled: list[Settled]) -> None:
         """Look at tasks that have ended, before the program gets their values."""
+        forked = [ended for ended in settled if self._first_calls.has(ended[0])]
+        try:
+            for ended in forked:
+                with self._lock:
+                    _, form = self._sampler.identity(ended[0].work)
+                self._first_calls.explain_failure(ended, form)
+            with self._lock:
+                self._keep_samples(settled, [task for task, *_ in forked])
+        except Exception:  # as for a task that is cancelled just now; the values must still arrive
+            log.info("a value could not be kept for a spot check", exc_info=True)
+        for task, *_ in forked:  # those without a sample
+            self._first_calls.abandon(task, reasons.STOPPED)
+
+    def _keep_samples(self, settled: list[Settled], forked: list[Task]) -> None:
+        if self._is_stopped:
+            return
+        for task, sample in self._sampler.offer(settled, forked).items():
+            if self._first_calls.has(task):
+                self._first_calls.add_sample(task, sample)
+        if self._running is None and self._has_work():
+            self._change.notify_all()
+
+    def _has_work(self) -> bool:
+        return self._first_calls.due() is not None or self._sampler.due() is not None
+
+    def _wake(self) -> None:
         with self._lock:
-            if self._is_stopped:
-                return
-            try:
-                self._sampler.offer(settled)
-            except Exception:  # as for a task that is cancelled just now; the values must still arrive
-                log.info("a value could not be kept for a spot check", exc_info=True)
-            if self._running is None and self._sampler.due() is not None:
-                self._change.notify_all()
+            self._change.notify_all()
 
     def stop(self) -> None:
         """End the running check, and begin no other."""
@@ -77,6 +120,7 @@ class Checker:
             self._sampler.clear()
             self._change.notify_all()
         self._repeater.stop()
+        self._first_calls.stop()
 
     def close(self) -> None:
         """Wait for the first checks, unless an exception is on its way; then report. May be called twice."""
@@ -97,15 +141,17 @@ class Checker:
         finally:
             self.stop()
             self._thread.join(_END_TIMEOUT)
-            self._report_unconfirmed()
+            self._judge.report_unconfirmed()
             self._report_once()
 
     def _wait(self, rank: Rank, timeout: float | None) -> bool:
         """Wait until no check up to this rank runs or is due; return False if the timeout ends first."""
 
         def is_done() -> bool:
-            pending = self._running, self._sampler.due()
-            return self._is_stopped or all(other is None or other > rank for other in pending)
+            running = Rank.FIRST if self._judge.has_new_difference else self._running
+            pending = running, self._sampler.due()
+            is_idle = all(other is None or other > rank for other in pending)
+            return self._is_stopped or (is_idle and not self._first_calls.is_awaited())
 
         with self._lock:
             return self._change.wait_for(is_done, timeout)
@@ -120,24 +166,6 @@ class Checker:
                 doubts.log(self._save_summary())
             else:  # the run keeps the line of the start that has collected its values
                 doubts.log("Spot checks: no new value has arrived, so none was checked.")
-
-    def _report_unconfirmed(self) -> None:
-        """Show the difference whose repetitions were stopped, if there is one."""
-        with self._lock:
-            if self._unconfirmed is None:
-                return
-            sample, check = self._unconfirmed
-            self._unconfirmed = None
-            if check.reply.has_drawn:
-                self._sampler.reasons[sample.source.function] = reasons.UNSEEDED
-                return
-            message = self._report.unconfirmed(sample, check)
-            if not message:
-                return
-            self._sampler.reasons[sample.source.function] = reasons.UNCONFIRMED
-            doubts.log(message)
-        with suppress(RunError):
-            self._dispatcher.keep_doubt(sample.record, message)
 
     def _save_summary(self) -> str:
         with self._lock:
@@ -155,72 +183,62 @@ class Checker:
         finally:
             self.stop()
             self._repeater.close()
+            self._first_calls.close()
 
     def _check_next(self) -> bool:
         """Wait for a sample, and check it; return False at the end."""
         with self._lock:
             self._running = None
+            self._judge.has_new_difference = False
             self._change.notify_all()
-            self._change.wait_for(lambda: self._is_stopped or self._sampler.due() is not None)
-            rank = self._running = self._sampler.due()
+            self._change.wait_for(lambda: self._is_stopped or self._has_work())
+            first_call = self._first_calls.take()
+            rank = self._running = Rank.FIRST if first_call else self._sampler.due()
             if rank is None:
                 return False
-            sample = self._sampler.take(rank)
-        try:
-            self._check(sample)
-        except UncheckedError as error:
-            self._note_unchecked(sample, rank, str(error))
-        except (Exception, SystemExit) as error:  # such as a full disk, or the user's own `agreement`
-            log.info("a spot check has failed", exc_info=True)
-            self._note_unchecked(sample, rank, f"its check has failed with {type(error).__name__}")
+            sample = first_call.sample if first_call else self._sampler.take(rank)
+        assert sample is not None
+        if first_call:
+            self._finish_first_call(first_call, sample)
+        elif not sample.is_checked and (reason := _why_unchecked(partial(self._judge.check, sample))):
+            self._note_unchecked(sample, rank, reason)
         return not self._is_stopped
 
-    def _check(self, sample: Sample) -> None:
-        agreement = sample.options.agreement or self._interface.default_agreement
-        check = Check(sample, self._repeater, self._read, agreement)
-        named = self._named[sample.source]
-        if check.differences():
-            if not named:  # closing must not drop the only sign of wrong values
-                self._running = Rank.FIRST
-            if not self._confirm(sample, check):
-                return
+    def _finish_first_call(self, call: FirstCall, sample: Sample) -> None:
+        if self._sampler.has_given_up(call.function):
+            reason = self._sampler.reasons[call.function]
+        elif call.fork.is_late:
+            reason = reasons.TOO_LONG
+        else:
+            reason = _why_unchecked(partial(self._judge.compare_with_program, sample, call.fork.slot))
+        call.fork.discard()
         with self._lock:
-            self._report.count(sample, check)
-        if not check.differences():
-            return
-        if sample.computer not in named and len(named) < _MAX_NAMED:
-            named[sample.computer] = self._report.doubt(sample, check)
-            doubts.log(named[sample.computer])
-        # Further values share a message, or `pymw status` and each later start would list them all.
-        message = named.get(sample.computer) or next(iter(named.values()))
-        with suppress(RunError):
-            self._dispatcher.keep_doubt(sample.record, message)
-
-    def _confirm(self, sample: Sample, check: Check) -> bool:
-        """Repeat a call that differs; return False if that is stopped. Raises UncheckedError."""
-        if not self._named[sample.source]:  # beside a confirmed difference, it would add nothing
-            self._unconfirmed = sample, check
-        try:
-            check.confirm(is_optional=self._repeater.seconds > _LONG_CALL)
-        except UncheckedError as error:
-            if str(error) != reasons.STOPPED:
-                raise
-            self._report_unconfirmed()
-            return False
-        finally:
-            with self._lock:
-                self._unconfirmed = None
-        return True
+            if reason != reasons.STOPPED:  # otherwise it has that reason, or an unconfirmed difference
+                self._first_calls.reasons[call.function] = reason
+        if reason in FINAL_REASONS and not self._sampler.has_given_up(call.function):
+            self._note_unchecked(sample, Rank.FIRST, reason)
 
     def _note_unchecked(self, sample: Sample, rank: Rank, reason: str) -> None:
         function = sample.source.function
         with self._lock:
-            if self._is_stopped:
+            if self._is_stopped or reason == reasons.STOPPED:
                 return
             if reason not in FINAL_REASONS:
-                if self._repeater.seconds > _LONG_CALL:  # closing would wait for a substitute, too
+                if self._judge.is_call_long:  # closing would wait for a substitute, too
                     rank = Rank.RANDOM
                 self._sampler.note_unchecked(sample, rank, reason)
                 return
             self._sampler.give_up(function, reason)
         self._warnings.warn(FINAL_REASONS[reason].format(function=function.name), show=doubts.log)
+
+
+def _why_unchecked(check: Callable[[], object]) -> str:
+    """Run a check; return why it has no verdict, or "" if it has one."""
+    try:
+        check()
+    except UncheckedError as error:
+        return str(error)
+    except (Exception, SystemExit) as error:  # such as a full disk, or the user's own `agreement`
+        log.info("a spot check has failed", exc_info=True)
+        return f"its check has failed with {type(error).__name__}"
+    return ""

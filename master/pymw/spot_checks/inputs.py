@@ -23,12 +23,13 @@ from pymw.spot_checks.sampling import Sample
 class Inputs:
     """The files of a sample's call, which is repeated in a slot."""
 
-    def __init__(self, sample: Sample, slot: Path) -> None:
-        self._sample, self._slot = sample, slot
+    def __init__(self, sample: Sample, slot: Path, is_in_place: bool) -> None:
+        """With `is_in_place`, the call is made in the program's directory, not with copies of files."""
+        self._sample, self._slot, self._is_in_place = sample, slot, is_in_place
         self._directory = Path(sample.surroundings.place.directory)
         sent = {file_names.path_of(name, self._directory): digest for name, digest in sample.inputs.items()}
         self._originals = {self._directory / file.path: file.sha256 for file in sample.bundle.beside}
-        if sample.is_in_place:
+        if is_in_place:
             self._originals |= sent
         self._sent = {each for path in sent for each in (path, *path.parents)}
 
@@ -50,7 +51,7 @@ class Inputs:
         mapped = _mapped_for_writing()
         if any(map(self._is_new_link, steps)) or not mapped.isdisjoint(map(os.path.realpath, files)):
             raise UncheckedError(reasons.CHANGED)
-        if not self._sample.is_in_place:
+        if not self._is_in_place:
             self._check_copy(used)
 
     def has_refused_writes(self, used: dict[str, list[str]]) -> bool:

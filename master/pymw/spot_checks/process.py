@@ -23,10 +23,12 @@ from pymw_worker.wrappers import calls
 from pymw.spot_checks import chance, reasons, uses
 
 # Names in the slot.
-FOLDER, REPLY, VALUE, USES = "task", "reply.json", "value", "uses"
+FOLDER, REPLY, VALUE = "task", "reply.json", "value"
 
 # The forms of a task: one call, the calls of `chunksize=`, a batch of joblib, or a script of `submit_task`.
 SINGLE, CHUNK, BATCH, SCRIPT = "single", "chunk", "batch", "script"
+
+SCRATCH_VARIABLES = ("TMPDIR", "TEMP", "TMP", "NUMBA_CACHE_DIR")  # these name the slot's temporary folder
 
 _MAX_ARGUMENTS = 120  # characters
 
@@ -55,7 +57,7 @@ class Reply:
         arguments: Those of each call, for messages.
         failure: Why there is no value.
         has_drawn: Whether the call has used unseeded random numbers.
-        writes: Whether the sandbox has refused it a write. The program finds that in the file USES.
+        writes: Whether the sandbox has refused it a write. The program finds that in the journal of uses.
     """
 
     arguments: list[str] = field(default_factory=list)
@@ -72,7 +74,7 @@ def main() -> None:
     request = Request(*json.loads(sys.argv[1]))
     del sys.argv[1:]
     slot, reply = Path.cwd(), Reply()
-    journal = uses.Journal(slot / USES)
+    journal = uses.Journal(slot / uses.FILE)
     channel = guard.leave_behind(journal)
     try:
         if not protection.enter(str(slot), [request.directory, *sys.path]):

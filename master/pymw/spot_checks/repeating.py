@@ -59,18 +59,20 @@ class Repeater:
         self._is_stopped = self._is_optional = self._stops_optional = False
         self.seconds = 0.0
 
-    def repeat(self, sample: Sample, is_optional: bool = False) -> Repetition:
-        """Make a sample's call; `stop_optional` ends an optional one. Raises UncheckedError, OSError."""
+    def repeat(self, sample: Sample, is_optional: bool = False, variation: int = 0) -> Repetition:
+        """Make a sample's call; `stop_optional` ends an optional one. Raises UncheckedError, OSError.
+
+        Each `variation` but 0 has another hash seed than a worker, and some have the program's threads.
+        """
         if os.name != "posix":
             raise UncheckedError(reasons.NO_SANDBOX)
         with self._lock:
             self._is_optional, self.seconds = is_optional, 0.0
-        # A TemporaryDirectory would vanish at the program's exit, which may still wait for this check.
-        slot = Path(tempfile.mkdtemp(dir=self._folder.path.resolve(), prefix=""))
+        slot = new_slot(self._folder)
         try:
-            inputs = Inputs(sample, slot)
+            inputs = Inputs(sample, slot, sample.is_in_place)
             inputs.check_sent()
-            status = self._run(sample, slot, self._write_call(sample, slot))
+            status = self._run(sample, slot, self._write_call(sample, slot), variation)
             if self._must_stop():
                 raise UncheckedError(reasons.STOPPED)
             return Repetition(_read_reply(slot, status, inputs), (slot / process.VALUE).read_bytes())
@@ -102,9 +104,7 @@ class Repeater:
     def _write_call(self, sample: Sample, slot: Path) -> Request:
         """Fill a slot. Raises OSError; ArgumentError if a file has changed."""
         code, call, place = sample.bundle, sample.call, sample.surroundings.place
-        (slot / names.SCRATCH).mkdir()
         (slot / process.FOLDER).mkdir()
-        (slot / process.USES).touch()
         data = self._write_blobs(sample) | {file.name: file.path for file in code.beside}
         if sample.is_in_place:
             call = parcels.left_out(call)
@@ -136,7 +136,7 @@ class Repeater:
         self._blobs = set(paths.values())
         return paths
 
-    def _run(self, sample: Sample, slot: Path, request: Request) -> int:
+    def _run(self, sample: Sample, slot: Path, request: Request, variation: int) -> int:
         """Run the process; return the exit status of its guard."""
         place = sample.surroundings.place
         with self._lock, forks.delayed:
@@ -149,7 +149,7 @@ class Repeater:
                 stdout=subprocess.DEVNULL,
                 stderr=subprocess.DEVNULL,
                 cwd=slot,
-                env=_variables(sample, slot),
+                env=_variables(sample, slot, variation),
                 start_new_session=True,
             )
         began = time.monotonic()
@@ -161,7 +161,7 @@ class Repeater:
                 with suppress(subprocess.TimeoutExpired):
                     guard.wait(_END_TIMEOUT)
                 guard.kill()
-                raise UncheckedError("it takes too long here") from None
+                raise UncheckedError(reasons.TOO_LONG) from None
             finally:
                 self.seconds = time.monotonic() - began
                 with self._lock:  # no other thread may write to the pipe while it is closed
@@ -174,14 +174,41 @@ class Repeater:
                 self._process.stdin.write(b"\n")
 
 
-def _read_reply(slot: Path, status: int, inputs: Inputs) -> Reply:
-    """Return the reply of a process that has ended. Raises UncheckedError unless its value counts."""
-    used = uses.read(slot / process.USES)
+def new_slot(folder: TemporaryFolder) -> Path:
+    """Return a new directory for the processes of a check. Raises OSError."""
+    # A TemporaryDirectory would vanish at the program's exit, which may still wait for this check.
+    slot = Path(tempfile.mkdtemp(dir=folder.path.resolve(), prefix=""))
+    (slot / names.SCRATCH).mkdir()
+    (slot / uses.FILE).touch()
+    return slot
+
+
+def read_fork(sample: Sample, slot: Path) -> Repetition:
+    """Return the outcome of a fork that has ended. Raises UncheckedError unless its value counts."""
+    reply = _read_reply(slot, 0, Inputs(sample, slot, is_in_place=True))
+    return Repetition(reply, (slot / process.VALUE).read_bytes())
+
+
+def has_worked(slot: Path) -> bool:
+    """Return whether the call of a program's fork that has ended has returned a value."""
+    with suppress(UncheckedError, OSError, ValueError):
+        return not _bare_reply(slot, 0, uses.read(slot / uses.FILE)).failure
+    return False
+
+
+def _bare_reply(slot: Path, status: int, used: dict[str, list[str]]) -> Reply:
+    """Raises UncheckedError if the process has not got as far as its reply."""
     if used[uses.REFUSED]:
         raise UncheckedError(used[uses.REFUSED][0])
     if status or not (slot / process.REPLY).exists():
         raise UncheckedError("its process dies here")
-    reply = Reply(**json.loads((slot / process.REPLY).read_bytes()))
+    return Reply(**json.loads((slot / process.REPLY).read_bytes()))
+
+
+def _read_reply(slot: Path, status: int, inputs: Inputs) -> Reply:
+    """Return the reply of a process that has ended. Raises UncheckedError unless its value counts."""
+    used = uses.read(slot / uses.FILE)
+    reply = _bare_reply(slot, status, used)
     reply.writes = inputs.has_refused_writes(used)
     if reply.failure and reply.writes:
         raise UncheckedError(reasons.WRITES)
@@ -191,12 +218,16 @@ def _read_reply(slot: Path, status: int, inputs: Inputs) -> Reply:
     return reply
 
 
-def _variables(sample: Sample, slot: Path) -> dict[str, str]:
-    variables = dict.fromkeys(environment.THREAD_VARIABLES, str(sample.options.cores or 1))
-    variables |= confinement.OFFLINE_VARIABLES
-    variables |= sample.surroundings.variables
-    variables |= dict.fromkeys(["TMPDIR", "TEMP", "TMP", "NUMBA_CACHE_DIR"], str(slot / names.SCRATCH))
-    variables["PYTHONHASHSEED"] = "0"  # sets have the same order as on a worker
+def _variables(sample: Sample, slot: Path, variation: int) -> dict[str, str]:
+    own = confinement.OFFLINE_VARIABLES | sample.surroundings.variables
+    if not variation:
+        variables = dict.fromkeys(environment.THREAD_VARIABLES, str(sample.options.cores or 1)) | own
+    elif variation % 2:
+        variables = dict(own)
+    else:  # as in a fork, whose BLAS and OpenMP have one thread
+        variables = own | dict.fromkeys(environment.THREAD_VARIABLES, "1")
+    variables |= dict.fromkeys(process.SCRATCH_VARIABLES, str(slot / names.SCRATCH))
+    variables["PYTHONHASHSEED"] = str(variation)  # with 0, sets have the same order as on a worker
     variables["PYTHONDONTWRITEBYTECODE"] = "1"
     variables[names.UNCONFINED_VARIABLE] = ""  # so the worker's code follows the Wish
     if not sample.is_in_place:  # only with a slot does a bundle redirect paths as it has on the worker

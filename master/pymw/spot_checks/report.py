@@ -8,13 +8,15 @@ from collections import Counter, defaultdict
 from collections.abc import Sequence
 from numbers import Integral
 from typing import Any
+from weakref import WeakKeyDictionary
 
 from pymw_packager.plurals import counted
 
 from pymw import terminal
 from pymw.results.closeness import Comparison, Difference, shown
 from pymw.results.untrusted.numpy_values import numpy
-from pymw.spot_checks.reasons import NO_SANDBOX, NO_VALUE, STOPPED, UNSTEADY
+from pymw.spot_checks.first_calls import FirstCalls
+from pymw.spot_checks.reasons import NO_SANDBOX, NO_VALUE, STATELESS, STOPPED, UNDECIDED, UNSTEADY
 from pymw.spot_checks.sampling import Function, Sample, Sampler, Source
 from pymw.spot_checks.verdicts import Check
 
@@ -22,6 +24,12 @@ _MAX_VALUE, _MAX_PLACE, _MAX_NAME = 80, 200, 64  # characters
 _MAX_LISTED = 8
 _MAX_REORDERED, _MAX_LEVELS, _MAX_ITEM = 100_000, 6, 300  # items, containers and characters to look at
 _VERSION = re.compile(r"\d{1,2}\.\d{1,2}(\.\d{1,3})?")  # the rest of that fact is a volunteer's text
+
+_LACKS_STATE = "The task lacks some of the program's state, and no computer is at fault"
+_REMEDY_FOR_STATE = (
+    "Look for a setting, a parsed flag or an added attribute that the function uses, and pass it as an "
+    "argument, or set it inside the function"
+)
 
 # What is said at once, for the reasons that end all checks of a function.
 FINAL_REASONS = {
@@ -35,51 +43,77 @@ FINAL_REASONS = {
 class Report:
     """The outcomes of one master's checks."""
 
-    def __init__(self, sampler: Sampler) -> None:
-        self._sampler = sampler
+    def __init__(self, sampler: Sampler, first_calls: FirstCalls) -> None:
+        self._sampler, self._first_calls = sampler, first_calls
         self._agreed = Counter[Source]()
         self._differed = Counter[Source]()
         self._partly = Counter[Source]()
         self._left_out: defaultdict[Function, set[str]] = defaultdict(set)  # the names of varying fields
         self._undecided: set[Function] = set()
         self._agreeing: dict[Source, str] = {}  # the last computer with a right value
+        # Where the values of a first call are counted, by their positions: it may be checked twice.
+        self._counted: WeakKeyDictionary[Sample, dict[int, Counter[Source]]] = WeakKeyDictionary()
 
     def count(self, sample: Sample, check: Check) -> None:
         """Count the values of a finished check."""
         source, has_differences = sample.source, bool(check.differences())
-        for outcome in check.outcomes.values():
+        sample.is_checked = True
+        for position, outcome in check.outcomes.items():
             if outcome.difference:
-                self._differed[source] += 1
+                self._count_in(self._differed, sample, position)
             elif outcome.left_out or outcome.is_undecided:
-                self._partly[source] += 1
+                self._count_in(self._partly, sample, position)
                 self._left_out[source.function].update(".".join(field) for field in outcome.left_out)
                 if outcome.is_undecided:
                     self._undecided.add(source.function)
             else:
-                self._agreed[source] += 1
+                self._count_in(self._agreed, sample, position)
                 if not has_differences:
                     self._agreeing[source] = sample.computer
         if check.has_empty_values:
             self._sampler.reasons[source.function] = NO_VALUE
 
+    def _count_in(self, counts: Counter[Source], sample: Sample, position: int) -> None:
+        counted_in = self._counted.setdefault(sample, {})
+        if position in counted_in:
+            counted_in[position][sample.source] -= 1
+        counted_in[position] = counts
+        counts[sample.source] += 1
+
+    def note_reason(self, sample: Sample, check: Check, reason: str) -> None:
+        """Note why a check has ended without a verdict."""
+        reasons = self._first_calls.reasons if check.is_of_program else self._sampler.reasons
+        reasons[sample.source.function] = reason
+
+    def has_differed(self, sample: Sample) -> bool:
+        """Return whether the first value of a sample is counted as different."""
+        return self._counted.get(sample, {}).get(0) is self._differed
+
     def doubt(self, sample: Sample, check: Check) -> str:
         """Return the message about the first difference of a check."""
         position, difference = next(iter(check.differences().items()))
+        if check.is_of_program:
+            finding = f"{_call(sample, check, position)} differs from the same call in your program"
+            advice = _remedy_for_order(check.outcomes[position]) or _REMEDY_FOR_STATE
+            return _message(finding, check, difference, f"{_LACKS_STATE}. {advice}")
         computer = f"computer {sample.computer[:_MAX_NAME]}" if sample.computer else "a worker"
         version = _VERSION.search(sample.python)
         system = sample.source.platform[:_MAX_NAME] + (f", Python {version[0]}" if version else "")
         remedy = _remedy_for_order(check.outcomes[position]) or self._remedy(sample, difference)
         return _message(
             f"{_call(sample, check, position)} differs on {computer} ({system})",
+            check,
             difference,
             f"This platform has returned {self._sampler.returned[sample.source]:,} of its values. {remedy}",
         )
 
     def unconfirmed(self, sample: Sample, check: Check) -> str:
         """Return the message about a difference that may be the function's own; "" if none is left."""
+        other = "the same call in your program" if check.is_of_program else "its worker's value"
         for position, difference in check.differences().items():
             return _message(
-                f"{_call(sample, check, position)} has an unconfirmed difference from its worker's value",
+                f"{_call(sample, check, position)} has an unconfirmed difference from {other}",
+                check,
                 difference,
                 "The master was closed before the check could tell whether that varies here, too. "
                 "Call the function directly to find out",
@@ -119,22 +153,40 @@ class Report:
         line += f", and {returned.total() - agreed - differed - partly:,} stayed unchecked."
         if partly:
             line += f" Partly compared: {_listed([self._why_partly(each) for each in self._left_out])}."
+        if gaps := self._not_checked():
+            line += f" Not checked: {_listed(gaps)}."
+        if gaps := self._not_compared_with_program():
+            line += f" Not compared with the program: {_listed(gaps)}."
+        return terminal.in_a_line(line)
+
+    def _not_checked(self) -> list[str]:
         missed: dict[Function, list[str]] = {function: [] for function in self._sampler.reasons}
-        for source in returned:
+        for source in self._sampler.returned:
             if not (self._agreed[source] or self._differed[source] or self._partly[source]):
                 missed.setdefault(source.function, []).append(source.platform[:_MAX_NAME])
         gaps = []
         for function, platforms in missed.items():
             calls = f"{function.name} on {_listed(platforms)}" if platforms else f"some of {function.name}"
             gaps.append(f"{calls} ({self._sampler.reasons.get(function, STOPPED)})")
-        return terminal.in_a_line(f"{line} Not checked: {_listed(gaps)}." if gaps else line)
+        return gaps
+
+    def _not_compared_with_program(self) -> list[str]:
+        """Return these functions with their reasons, unless `_not_checked` has just said the same."""
+        first_calls = self._first_calls
+        functions = [source.function for source in self._sampler.returned]
+        # The original's submit_task asks for no fork.
+        reasons = {function: STATELESS for function in functions if not first_calls.is_chosen(function)}
+        reasons |= first_calls.reasons
+        checked = {source.function for source in self._agreed + self._differed + self._partly}
+        told = dict.fromkeys(set(functions) - checked, STOPPED) | self._sampler.reasons
+        return [f"{each.name} ({why})" for each, why in reasons.items() if why and why != told.get(each)]
 
     def _why_partly(self, function: Function) -> str:
         causes = []
         if fields := sorted(name[:_MAX_NAME] for name in self._left_out[function]):
             causes.append(f"without the fields that vary here: {_listed(fields)}")
         if function in self._undecided:
-            causes.append("small numbers differ, perhaps by rounding: set agreement= to decide")
+            causes.append(UNDECIDED)
         return f"{function.name} ({'; '.join(causes)})"
 
 
@@ -143,12 +195,15 @@ def _call(sample: Sample, check: Check, position: int) -> str:
     return f"{sample.source.function.name}({arguments})"
 
 
-def _message(finding: str, difference: Difference, advice: str) -> str:
-    place, there, here = _narrowed(difference)
-    return terminal.visible(
-        f"{terminal.in_a_line(finding)}: value{place[:_MAX_PLACE]} is {shown(there, _MAX_VALUE)} there, and "
-        f"{shown(here, _MAX_VALUE)} here. {advice}"
-    ).replace("\n", r"\n")
+def _message(finding: str, check: Check, difference: Difference, advice: str) -> str:
+    place, *values = _narrowed(difference)
+    other, repeated = (shown(value, _MAX_VALUE) for value in values)
+    if check.is_of_program:  # the repetition has agreed with the task
+        both = f"{repeated} in the task, and {other} in your program"
+    else:
+        both = f"{other} there, and {repeated} here"
+    message = f"{terminal.in_a_line(finding)}: value{place[:_MAX_PLACE]} is {both}. {advice}"
+    return terminal.visible(message).replace("\n", r"\n")
 
 
 def _remedy_for_order(outcome: Comparison) -> str:

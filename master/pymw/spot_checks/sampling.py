@@ -10,6 +10,7 @@ import random
 import sys
 import time
 from collections import Counter, deque
+from collections.abc import Container
 from contextlib import suppress
 from enum import IntEnum
 from typing import Any, NamedTuple
@@ -54,7 +55,7 @@ _MAX_WAITING = {Rank.FIRST: 256, Rank.NEW_COMPUTER: 32, Rank.RANDOM: 16}
 
 
 class Function(NamedTuple):
-    """One function, whatever its variables and wrappings. Its code tells two lambdas apart."""
+    """One function, whatever its variables and wrappings. Its code, unless None, tells two lambdas apart."""
 
     name: str
     code: object
@@ -83,6 +84,7 @@ class Sample:
         count: The number of its calls' values.
         is_in_place: Whether it is repeated in the program's directory, and not with copies of its files.
         inputs: The SHA-256 of the data files that were sent, by their names in a task.
+        is_checked: Whether it needs no further check, except against the program.
     """
 
     def __init__(self, settled: Settled, source: Source, form: str, surroundings: Surroundings) -> None:
@@ -93,6 +95,7 @@ class Sample:
         self.submitted, self.record = task.submitted, task.record
         self.computer, self.python = end.facts.get(log_facts.HOST, ""), end.facts.get("python", "")
         self.count = len(values_in(form, value))
+        self.is_checked = False
         self.time_limit = _time_limit(task, end)
         self.is_in_place = not (task.options.needs_own_folder or isinstance(task.work.function, Command))
         self.inputs = _inputs(task, self.bundle) if task.options.files or task.carried else {}
@@ -120,17 +123,22 @@ def _inputs(task: Task, code: CodeBundle) -> dict[str, str]:
     return {name: digest for name, digest in file_report.inputs_of(task).items() if name not in others}
 
 
+def longest_time_limit(task: Task) -> float:
+    """Return the seconds that a check may take, as long as the task's own time is unknown."""
+    return 2 * task.options.timeout + 5 if task.options.timeout else _LONGEST_LIMIT
+
+
 def _time_limit(task: Task, end: Ending) -> float:
     """Return the seconds that a check may take. The time that a volunteer reports can only add to them."""
     if task.options.timeout:
-        return 2 * task.options.timeout + 5
+        return longest_time_limit(task)
     limits = [_SHORTEST_LIMIT, 3 * (time.time() - task.submitted), 10 * (task.options.seconds or 0)]
     with suppress(KeyError, ValueError):
         limits.append(10 * float(end.facts["elapsed"]))
     return min(max(limits), _LONGEST_LIMIT)
 
 
-def _why_not_repeated(task: Task) -> str:
+def why_not_repeated(task: Task) -> str:
     """Return why a task's options rule out a check; "" if they don't."""
     if task.options.gpu:
         return "it uses a GPU"
@@ -151,6 +159,8 @@ def _identified(work: UserFunction) -> tuple[Function, str]:
     unnamed = getattr(called, "func", called)  # outside of a run, a partial gives joblib's batches their name
     if getattr(unnamed, "__qualname__", None) == "BatchedCalls.__call__":
         form = BATCH
+    if getattr(called, "__qualname__", None) == "one_call.<locals>.call":  # joblib's, in a chunk
+        return Function(work.name, None), form
     if isinstance(called, Command):  # `python a.py` and `python b.py` have one name
         return Function(work.name, tuple(called.named())), form
     return Function(work.name, getattr(called, "__code__", None)), form
@@ -183,7 +193,7 @@ class Sampler:
 
     def note_submission(self, task: Task, args: tuple[Any, ...]) -> None:
         """Remember what a new task calls, and where the program is."""
-        _, form = self._identity(task.work)
+        _, form = self.identity(task.work)
         if form == SCRIPT:
             name = args[0]
             paths = dict(file for file in task.options.files if file is not True)
@@ -199,43 +209,56 @@ class Sampler:
             environment = process_environment.copy()
             self._history.append(Surroundings(task.submitted, shared_disk.of_program(""), environment))
 
-    def _identity(self, work: UserFunction) -> tuple[Function, str]:
+    def identity(self, work: UserFunction) -> tuple[Function, str]:
+        """Return the function that some tasks call, and their form. joblib's tasks call several."""
         return self._functions.get(work) or self._functions.setdefault(work, _identified(work))
 
-    def offer(self, settled: list[Settled]) -> None:
-        """Count the new values among tasks that have ended, and keep some."""
+    def identity_of_task(self, task: Task) -> tuple[Function, str]:
+        """Return the function and the form of a task, after `note_submission`."""
+        function, form = self.identity(task.work)
+        return self._of_tasks.get(task, function) if form in (BATCH, SCRIPT) else function, form
+
+    def offer(self, settled: list[Settled], needed: Container[Task] = ()) -> dict[Task, Sample]:
+        """Count the new values among tasks that have ended, and keep some; return those of `needed` tasks."""
+        samples = {}
         shuffled = list(settled)
         self._random.shuffle(shuffled)  # or a volunteer could be honest only in a job's first calls
         for ended in shuffled:
             task, _, error, end = ended
             if error is None and not end.is_saved and not task.done():
-                self._offer(ended)
+                sample = self._offer(ended, task in needed)
+                if sample and task in needed:
+                    samples[task] = sample
+        return samples
 
-    def _offer(self, ended: Settled) -> None:
+    def _offer(self, ended: Settled, is_needed: bool) -> Sample | None:
         task, value, _, end = ended
-        function, form = self._identity(task.work)
-        if form in (BATCH, SCRIPT):
-            function = self._of_tasks.pop(task, function)
+        function, form = self.identity_of_task(task)
+        self._of_tasks.pop(task, None)
         source = Source(function, end.facts.get(log_facts.PLATFORM) or self._usual_platform)
         count = 1 if form == SINGLE else len(values_in(form, value))
         if not count:
-            return
+            return None
         self.returned[source] += count
         self._credit += self._share * count
-        if reason := _why_not_repeated(task):
+        if reason := why_not_repeated(task):
             self.reasons[function] = reason
-            return
+            return None
         if function in self._given_up:
-            return
+            return None
         computer = function, end.facts.get(log_facts.HOST, "")
         rank = self._make_room(source, computer)
-        if rank is None:
-            return
+        if rank is None and not is_needed:
+            return None
         earlier = [each for each in self._history if each.since <= task.submitted]
-        if earlier:
-            self._waiting[rank].append(Sample(ended, source, form, earlier[-1]))
+        if not earlier:
+            return None
+        sample = Sample(ended, source, form, earlier[-1])
+        if rank is not None:
+            self._waiting[rank].append(sample)
             if rank is not Rank.RANDOM:
                 self._covered.update([source, computer])
+        return sample
 
     def _make_room(self, source: Source, computer: tuple[Function, str]) -> Rank | None:
         """Return the rank in which a value may wait; None if it is not chosen."""
@@ -297,6 +320,10 @@ class Sampler:
         self._given_up.add(function)
         for waiting in self._waiting.values():
             waiting[:] = [sample for sample in waiting if sample.source.function != function]
+
+    def has_given_up(self, function: Function) -> bool:
+        """Return whether `give_up` has been called for a function."""
+        return function in self._given_up
 
     def clear(self) -> None:
         """Drop all samples."""

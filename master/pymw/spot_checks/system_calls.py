@@ -13,12 +13,13 @@ import os
 import re
 import struct
 import sys
+from collections.abc import Sequence
 from contextlib import suppress
 from enum import Enum, auto
 from pathlib import Path
 from typing import NamedTuple
 
-from pymw.spot_checks import reasons, uses
+from pymw.spot_checks import inherited, reasons, uses
 
 
 class _Action(Enum):
@@ -29,6 +30,9 @@ class _Action(Enum):
     LIST = auto()
     LOCK = auto()
     CONNECT = auto()
+    # On a descriptor, which is the first argument. Only those that a fork has inherited are shown.
+    TRANSFER = auto()
+    MEASURE = auto()
 
 
 class _Call(NamedTuple):
@@ -74,7 +78,19 @@ _CALLS = {
     "flock": _Call(_Action.LOCK, 73, 32),
     "fcntl": _Call(_Action.LOCK, 72, 25),  # only with one of _LOCKING
     "connect": _Call(_Action.CONNECT, 42, 203),
+    "read": _Call(_Action.TRANSFER, 0, 63),
+    "readv": _Call(_Action.TRANSFER, 19, 65),
+    "pread64": _Call(_Action.TRANSFER, 17, 67),
+    "preadv": _Call(_Action.TRANSFER, 295, 69),
+    "preadv2": _Call(_Action.TRANSFER, 327, 286),
+    "recvfrom": _Call(_Action.TRANSFER, 45, 207),
+    "recvmsg": _Call(_Action.TRANSFER, 47, 212),
+    "sendto": _Call(_Action.TRANSFER, 44, 206),  # it would fail, and the call might catch that
+    "sendmsg": _Call(_Action.TRANSFER, 46, 211),
+    "lseek": _Call(_Action.MEASURE, 8, 62),
+    "fstat": _Call(_Action.MEASURE, 5, 80),
 }
+_ON_DESCRIPTORS = (_Action.TRANSFER, _Action.MEASURE)
 _LOCKING = (6, 7, 37, 38, 1024)  # F_SETLK, F_SETLKW, F_OFD_SETLK, F_OFD_SETLKW, F_SETLEASE
 _ARCHITECTURES = {"x86_64": 0xC000003E, "aarch64": 0xC00000B7}  # linux/audit.h
 _SECCOMP = {"x86_64": 317, "aarch64": 277}
@@ -82,7 +98,7 @@ _OLDEST_KERNEL = (5, 5)  # before it, a listener cannot let a call continue
 
 # linux/bpf_common.h and linux/seccomp.h
 _LOAD, _IF_EQUAL, _RETURN = 0x20, 0x15, 0x06
-_NUMBER, _ARCHITECTURE, _SECOND_ARGUMENT = 0, 4, 24
+_NUMBER, _ARCHITECTURE, _FIRST_ARGUMENT, _SECOND_ARGUMENT = 0, 4, 16, 24
 _ALLOW, _NOTIFY = 0x7FFF0000, 0x7FC00000
 _SET_FILTER, _NEW_LISTENER, _CONTINUE = 1, 8, 1
 _RECEIVE, _SEND, _IS_WAITING = 0xC0502100, 0xC0182101, 0x80082102
@@ -90,14 +106,18 @@ _NOTICE = struct.Struct("=QI4xiI8x6Q")  # id, thread, number, architecture, argu
 _ANSWER = struct.Struct("=Q8xiI")  # id, negative error, flags
 
 _CURRENT_DIRECTORY, _INT = 0xFFFFFF9C, 0xFFFFFFFF  # AT_FDCWD, and the bits of an argument that is an int
+_STDIN = 0
 _MAX_PATH = 4096
 _SOCKET_PATH = 2  # its offset in a sockaddr_un
 # The C library asks these for a user's name, as in each start of a shell, and does without them.
 _NAME_SERVICES = re.compile(r"/(var|run)/(.*/)?(nscd|nslcd|userdb|sss|winbindd)/")
 
 
-def listen() -> int | None:
-    """Filter this process and its children; return a Listener's descriptor, or None if that fails."""
+def listen(replaced: Sequence[int] = ()) -> int | None:
+    """Filter this process and its children; return a Listener's descriptor, or None if that fails.
+
+    `replaced` has the descriptors that a fork of the program must not read (inherited.py).
+    """
     system = os.uname()
     version = tuple(map(int, re.findall(r"\d+", system.release)[:2]))
     is_known = system.sysname == "Linux" and system.machine in _SECCOMP and sys.maxsize > 2**32
@@ -105,7 +125,7 @@ def listen() -> int | None:
         return None
     import ctypes  # noqa: PLC0415  a Python may lack it, and then has no sandbox
 
-    rules = _filter(system.machine)
+    rules = _filter(system.machine, replaced)
     code = ctypes.create_string_buffer(b"".join(struct.pack("=HBBI", *rule) for rule in rules))
     program = struct.pack("HP", len(rules), ctypes.addressof(code))
     numbers = map(ctypes.c_long, (_SECCOMP[system.machine], _SET_FILTER, _NEW_LISTENER))
@@ -117,18 +137,27 @@ def _calls_of(machine: str) -> dict[int, _Call]:
     return {getattr(call, machine): call for call in _CALLS.values() if getattr(call, machine) is not None}
 
 
-def _filter(machine: str) -> list[tuple[int, int, int, int]]:
+def _filter(machine: str, replaced: Sequence[int]) -> list[tuple[int, int, int, int]]:
     """Return the filter's instructions. Jumps count the instructions to skip."""
     allow, notify = (_RETURN, 0, 0, _ALLOW), (_RETURN, 0, 0, _NOTIFY)
     of_fcntl = getattr(_CALLS["fcntl"], machine)
     rules = [(_LOAD, 0, 0, _ARCHITECTURE), (_IF_EQUAL, 1, 0, _ARCHITECTURES[machine]), notify]
     rules.append((_LOAD, 0, 0, _NUMBER))
-    for number in _calls_of(machine).keys() - {of_fcntl}:
-        rules += [(_IF_EQUAL, 0, 1, number), notify]
-    rules += [(_IF_EQUAL, 1, 0, of_fcntl), allow, (_LOAD, 0, 0, _SECOND_ARGUMENT)]
-    for command in _LOCKING:
-        rules += [(_IF_EQUAL, 0, 1, command), notify]
+    calls = _calls_of(machine)
+    on_descriptors = [number for number, call in calls.items() if call.action in _ON_DESCRIPTORS]
+    rules += _notify_for(sorted(calls.keys() - {of_fcntl, *on_descriptors}))
+    for_fcntl = [(_LOAD, 0, 0, _SECOND_ARGUMENT), *_notify_for(_LOCKING), allow]
+    rules += [(_IF_EQUAL, 0, len(for_fcntl), of_fcntl), *for_fcntl]
+    if replaced:  # another program's stdin may be one of them
+        for position, number in enumerate(on_descriptors):
+            rules.append((_IF_EQUAL, len(on_descriptors) - position, 0, number))  # to the line after `allow`
+        rules += [allow, (_LOAD, 0, 0, _FIRST_ARGUMENT), *_notify_for(sorted({_STDIN, *replaced}))]
     return [*rules, allow]
+
+
+def _notify_for(values: Sequence[int]) -> list[tuple[int, int, int, int]]:
+    """Return instructions that show the system call to the guard if one of these values is loaded."""
+    return [rule for value in values for rule in ((_IF_EQUAL, 0, 1, value), (_RETURN, 0, 0, _NOTIFY))]
 
 
 class Listener:
@@ -164,6 +193,10 @@ class Listener:
     def _record(self, call: _Call, thread: int, arguments: list[int]) -> None:
         if call.action is _Action.LOCK:
             raise reasons.UncheckedError(reasons.LOCKS)
+        if _uses_replacement(call, thread, arguments):
+            raise reasons.UncheckedError(reasons.INHERITED)
+        if call.action in _ON_DESCRIPTORS:  # another file has that number now
+            return
         if call.action is _Action.CONNECT:
             if not _NAME_SERVICES.match(_string_at(thread, arguments[1] + _SOCKET_PATH)):
                 raise reasons.UncheckedError(reasons.CONNECTS)
@@ -172,18 +205,35 @@ class Listener:
             if not Path(f"/proc/{self._first_process}/task/{thread}").exists():
                 self._journal.add(uses.LISTED, _directory(thread, arguments[0]))
         elif path := _path(call, thread, arguments):
-            if call.action is _Action.OPEN:
-                # Reading from a named pipe would take its bytes away from the program.
-                if self._journal.is_users(path) and _is_pipe(path):
-                    raise reasons.UncheckedError(reasons.CONNECTS)
-                self._journal.add_opening(path, arguments[call.path + 1])
-            elif call.action is _Action.CREATE:
-                self._journal.add_creation(path)
-            elif call.action is _Action.CHANGE:
-                self._journal.add(uses.WRITTEN, path)
-            # The user may edit a module: `import` asks for its file, but takes the text that was sent.
-            elif not (path.endswith(".py") and os.access(path, os.F_OK)):
-                self._journal.add_reading(path)
+            self._record_path(call, path, arguments)
+
+    def _record_path(self, call: _Call, path: str, arguments: list[int]) -> None:
+        if call.action is _Action.OPEN:
+            # Reading from a named pipe would take its bytes away from the program.
+            if self._journal.is_users(path) and _is_pipe(path):
+                raise reasons.UncheckedError(reasons.CONNECTS)
+            self._journal.add_opening(path, arguments[call.path + 1])
+        elif call.action is _Action.CREATE:
+            self._journal.add_creation(path)
+        elif call.action is _Action.CHANGE:
+            self._journal.add(uses.WRITTEN, path)
+        # The user may edit a module: `import` asks for its file, but takes the text that was sent.
+        elif not (path.endswith(".py") and os.access(path, os.F_OK)):
+            self._journal.add_reading(path)
+
+
+def _uses_replacement(call: _Call, thread: int, arguments: list[int]) -> bool:
+    """Return whether a system call would have used a file or a directory that the program has open."""
+    position = 0 if call.action in _ON_DESCRIPTORS or call.action is _Action.LIST else call.directory
+    if position is None:
+        return False
+    descriptor = arguments[position] & _INT
+    # Each Python that a call starts asks for the size and the position of its stdin.
+    if descriptor == _CURRENT_DIRECTORY or (descriptor == _STDIN and call.action is not _Action.TRANSFER):
+        return False
+    with suppress(FileNotFoundError):  # beside an absolute path, a descriptor may be invalid
+        return inherited.is_replacement(thread, descriptor)
+    return False
 
 
 def _is_pipe(path: str) -> bool:

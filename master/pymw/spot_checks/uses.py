@@ -16,6 +16,8 @@ from pymw.spot_checks import reasons
 # The kinds of use. The subject of REFUSED is a reason, and that of the others an absolute path.
 FOUND, MISSED, LISTED, WRITTEN, REFUSED = "found", "missed", "listed", "written", "refused"
 
+FILE = "uses"  # the name of the Journal in a slot
+
 _NOT_FILES = ("/dev/", "/proc/", "/sys/")
 
 # Audit events. The first argument of those about a file is its path, and the changes end with a dir_fd.
@@ -97,6 +99,7 @@ class AuditHook:
         elif _is_for_network(event, arguments):  # the sandbox refuses that before any `connect`
             if not is_importing_library():  # urllib3 tries whether the computer has IPv6
                 self._journal.add(REFUSED, reasons.CONNECTS)
+                os._exit(1)  # its value cannot count any more, and a library might try again for minutes
         elif not self._has_listener:
             self._note_without_listener(event, arguments)
 

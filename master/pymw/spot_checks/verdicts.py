@@ -11,7 +11,7 @@ from pymw.results.closeness import Comparison, Difference, Field
 from pymw.spot_checks import process, reasons
 from pymw.spot_checks.comparable import Comparable
 from pymw.spot_checks.reasons import UncheckedError
-from pymw.spot_checks.repeating import Repeater
+from pymw.spot_checks.repeating import Repeater, Repetition
 from pymw.spot_checks.sampling import Sample, values_in
 from pymw.tasks.agreement import BITWISE, Agreement, Close
 
@@ -30,23 +30,33 @@ class Check:
         reply: That of the first repetition.
         outcomes: The comparisons with its values, by the positions of their calls.
         has_empty_values: Whether some calls have no outcome, because they return None on both computers.
+        is_of_program: Whether the program's own value has taken the place of the worker's.
     """
 
-    def __init__(self, sample: Sample, repeater: Repeater, read: Reader, agreement: Agreement | None) -> None:
-        """Repeat the call once, and compare. Raises UncheckedError, and whatever reading a value raises."""
-        self._sample, self._repeater, self._read = sample, repeater, read
+    def __init__(self, sample: Sample, first: Repetition, read: Reader, agreement: Agreement | None) -> None:
+        """Compare a sample with a first repetition. Raises UncheckedError, and whatever reading it raises."""
+        self._sample, self._read = sample, read
+        self.is_of_program = False
         # "alike" and "portable" make volunteers agree with each other, but not with this computer.
         self._agreement = None if agreement != BITWISE and isinstance(agreement, str) else agreement
         self._varying: set[Field] = set()
-        self.reply, data = repeater.repeat(sample)
-        self._digest = hashlib.sha256(data).digest()
-        self._here = self._values(data)
-        del data  # it may be large
-        self._there = self._other_values(sample.data)
+        self.reply = first.reply
+        self._digest = hashlib.sha256(first.data).digest()
+        self._here = self._values(first.data)
+        del first  # it may be large
+        self._compare_with(sample.data)
+
+    def turn_to_program(self, data: bytes) -> None:
+        """Compare the repetition with the value of the program's fork instead. Raises UncheckedError."""
+        self.is_of_program = True
+        self._compare_with(data)
+
+    def _compare_with(self, data: bytes) -> None:
+        self._there = self._other_values(data)
         self.outcomes: dict[int, Comparison] = {}
         self.has_empty_values = False
         for position, there in self._there.items():
-            outcome = compare(there, self._here[position], self._agreement)
+            outcome = compare(there, self._here[position], self._agreement, self._varying)
             if outcome.difference or not self._here[position].is_empty():
                 self.outcomes[position] = outcome
             else:
@@ -60,14 +70,15 @@ class Check:
         """Return the first difference of each call that has one, by its position."""
         return {position: each.difference for position, each in self.outcomes.items() if each.difference}
 
-    def confirm(self, is_optional: bool) -> None:
+    def confirm(self, repeater: Repeater, is_optional: bool) -> None:
         """Repeat the call, and drop the differences in fields that vary here.
 
         Raises UncheckedError unless the others can be relied on. `is_optional` is for Repeater.repeat.
         """
         affordable = int(_REPEATING_SECONDS / max(self.reply.seconds, 0.001))
-        for _ in range(max(_FEWEST_REPETITIONS, min(_MOST_REPETITIONS, affordable))):
-            reply, data = self._repeater.repeat(self._sample, is_optional)
+        for number in range(1, 1 + max(_FEWEST_REPETITIONS, min(_MOST_REPETITIONS, affordable))):
+            # The program's hash seed is secret, so we can only try whether the value depends on it.
+            reply, data = repeater.repeat(self._sample, is_optional, number if self.is_of_program else 0)
             known = len(self._varying)
             self._find_varying(self._other_values(data))
             del data

@@ -1,5 +1,6 @@
 """The beginning of the programs whose values are checked."""
 
+import re
 import sys
 
 from tests.support import warm_python
@@ -11,6 +12,9 @@ import pymw
 
 def is_check():
     return "PYMW_UNCONFINED" in os.environ
+
+def is_fork():
+    return bool(getattr(sys.modules.get("pymw.spot_checks.forking"), "_postponed", None))
 
 def wrong(number):
     if is_check():
@@ -29,6 +33,12 @@ checked = functools.partial(pymw.Master, "generic", max_workers=1, spot_check=Tr
 options = dict(interface="generic", spot_check=True)
 """
 AGREED = "Spot checks: 1 value agreed (1 from generic), 0 differed"
+
+
+def not_compared(output):
+    """Return why functions were not compared with the program, by their names."""
+    lists = re.findall(r"Not compared with the program: (.*)", output)
+    return dict(re.findall(r"(\w+) \((.*?)\)", " ".join(lists)))
 
 
 def python(folder, *words, status=0):

@@ -238,8 +238,8 @@ def test_a_file_that_is_added_to_a_listed_directory_accuses_nobody(run):
 
 def test_closing_does_not_repeat_a_long_call(run, tmp_path):
     output = run("""
-        from pymw.spot_checks import checker, repeating
-        checker._LONG_CALL = 0
+        from pymw.spot_checks import judge, repeating
+        judge._LONG_CALL = 0
         repeat, finished = repeating.Repeater.repeat, []
         def counting(*args):
             repetition = repeat(*args)
@@ -350,8 +350,8 @@ def test_another_order_gets_its_advice(run):
 def test_closing_ends_the_running_repetition_of_a_long_call(run, ending):
     output = run(f"""
         import contextlib, psutil
-        from pymw.spot_checks import checker, verdicts
-        checker._LONG_CALL = 0
+        from pymw.spot_checks import judge, verdicts
+        judge._LONG_CALL = 0
         confirm = verdicts.Check.confirm
         verdicts.Check.confirm = lambda *args, **kwargs: (os.mkdir("again"), confirm(*args, **kwargs))
         def long(): return endless() if os.path.isdir("again") else wrong(7)

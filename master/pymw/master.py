@@ -73,7 +73,7 @@ class Master(concurrent.futures.Executor):
         project: str | PathLike[str] | None = None,
         max_workers: int | None = None,
         run: str | PathLike[str] | None = None,
-        allow: Iterable[type | str] = (),
+        allow: Iterable[Callable[..., Any] | str] = (),
         trusted: bool = False,
         progress: bool | None = None,
         files_to: str | PathLike[str] | None = None,
@@ -91,8 +91,8 @@ class Master(concurrent.futures.Executor):
             max_workers: How many tasks run at once, for "multicore", "generic" and "mpi".
             run: The name or directory of a run, which saves tasks and results on disk. When the program
                 starts again, finished tasks do not run again (docs/scientists/runs.md).
-            allow: More classes that volunteers may return instances of, and libraries whose classes they
-                may return: allow=[Model, "lifelines"]. A value may then hold their methods and functions too.
+            allow: More classes, functions and whole libraries that volunteers' values may have, as in
+                allow=[Model, Fraction.from_float, "lifelines"]. docs/owners/security.md has the risks.
             trusted: Unpickle values from "boinc" as on "multicore". Every computer of the project can then
                 run code on this one, so use it only if they are all yours.
             progress: In a terminal or a notebook, a master shows a progress bar and what calls have

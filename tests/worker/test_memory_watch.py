@@ -2,7 +2,9 @@
 
 import mmap
 import os
+import signal
 import time
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
@@ -131,15 +133,22 @@ def test_a_task_gives_way_although_meminfo_shows_room(jobs: Jobs, meminfo: Memin
 
 
 @pytest.mark.slow
-def test_a_task_that_is_slow_to_die_has_given_way_too(jobs: Jobs, meminfo: Meminfo) -> None:
-    meminfo.set(20)
+@pytest.mark.parametrize(("patience", "kind"), [(600, exit_codes.WITH_ROOM), (-1, exit_codes.IN_SHORTAGE)])
+def test_a_task_that_is_slow_to_die_has_given_way_too(jobs: Jobs, meminfo: Meminfo, patience, kind) -> None:
     job = jobs(HOLD, 150)
-    job.start(
-        first=f"{meminfo.statement};import pymw_worker.posix.process as process;process._KILL_TIMEOUT=-1"
-    )
+    never_kills = "import pymw_worker.posix.process as process;process._KILL_TIMEOUT=-1"
+    waits = f"import pymw_worker.supervisor.supervise as supervise;supervise.DEATH_TIMEOUT={patience}"
+    job.start(first=f"{meminfo.statement};{never_kills};{waits}")
+    task = int(job.until("holds").split()[1])
+    meminfo.set(20)
+    wait_for(lambda: "memory is nearly gone" in job.stderr(), "the task to give way")
+    if patience < 0:
+        job.wait()
+    meminfo.set(900)
+    with suppress(ProcessLookupError):
+        os.kill(task, signal.SIGKILL)
     job.wait()
-    resize(job, 0)
-    assert exit_codes.stated_kill(job.stderr()) == exit_codes.IN_SHORTAGE
+    assert exit_codes.stated_kill(job.stderr()) == kind
 
 
 def test_mapped_files_are_not_held(tmp_path: Path) -> None:

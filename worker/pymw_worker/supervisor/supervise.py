@@ -56,7 +56,7 @@ from pymw_worker.supervisor.interruption import Interrupted
 from pymw_worker.supervisor.postponing import AT_ONCE, LATER, SOON, Postponed
 from pymw_worker.supervisor.workspace import can_be_sealed
 from pymw_worker.system import disk_space
-from pymw_worker.system.clock import Stopwatch
+from pymw_worker.system.clock import Deadline, Stopwatch
 from pymw_worker.system.stderr import say, say_unloadable, write
 from pymw_worker.task_api import progress_file
 from pymw_worker.text import message_of
@@ -71,6 +71,7 @@ SHORTEST_PAUSE = 0.0002  # seconds; between the end of a task's output and its o
 REPORT_PERIOD = 1.0  # seconds; the client reads no faster
 CLOCK_TICK = 0.01  # seconds; the unit in which systems count CPU time
 LAST_REPORT_TIMEOUT = 2.0  # seconds; the stock runtime's
+DEATH_TIMEOUT = 30.0  # seconds for a task that has given way
 OUTPUT_TIMEOUT = 2.0  # seconds for the rest of stdout and stderr, after their writers were killed
 
 # A stopped process keeps its memory on a graphics card, so it is ended. Throttling, which suspends tasks
@@ -284,9 +285,9 @@ class Supervisor(object):
         self._stopwatch.stop()
         if end == NO_MEMORY:
             self._say("ending: %s" % end)
-            if self._tree.poll() is None:  # a process with much swap can take long to die
+            end = self._await_death()
+            if end == ENDED and self._tree.poll() is None:
                 return self._act_on_kill()
-            end = ENDED
         if end == ENDED and self._was_killed():
             return self._act_on_kill()
         if end == NO_ROOM or (end == ENDED and self._disk.has_run_out(self._tree.status)):
@@ -310,6 +311,18 @@ class Supervisor(object):
         if end == CANCELLED:  # with an outcome, the client sees no error, and the job can stay for others
             return self._conclude_stopped("", CANCELLED, "was stopped")
         return self._act_on_request(end)
+
+    def _await_death(self):
+        """Wait until a killed process has freed its memory; return ENDED, or the client's request.
+
+        With much swap that takes long, and until then the computer would seem to have no room.
+        """
+        deadline = Deadline(DEATH_TIMEOUT)
+        while self._tree.poll() is None and not deadline.has_passed():
+            request = self._await_resume(POLL_PERIOD)
+            if request != clients.RESUME:
+                return request
+        return ENDED
 
     def _was_killed(self):
         """Return whether kills.py decides what follows the end of the task's process."""

@@ -1,5 +1,6 @@
 """What a task was told about files is compared with the program's computer."""
 
+import errno
 import importlib.metadata
 import logging
 import os
@@ -185,6 +186,15 @@ def test_generic_names_the_programs_and_packages_that_volunteers_would_not_get(g
 @pytest.mark.parametrize("missed", ["~/.config/lab/settings.ini", "~/lab/settings.ini"])
 def test_an_optional_file_that_a_volunteer_s_home_lacks_is_named(missed, caplog):
     assert "in vain for ~/.config/lab/settings.ini" in told(f"{file_watch.MISSED}{missed}\n", caplog).warnings
+
+
+def test_a_path_is_in_the_home_also_after_a_library_has_resolved_the_link_to_that(tmp_path):
+    slot, link = tmp_path.resolve() / "slot", tmp_path / "short"
+    (slot / "scratch").mkdir(parents=True)
+    link.symlink_to(slot / "scratch")
+    watch = file_watch.Watch(f"{slot}/task", ["/study"], str(link), [str(slot), str(link)])
+    watch.use("stat", f"{slot}/scratch/huggingface/hub/model", None, errno.ENOENT)
+    assert watch._still_missed() == ["~/huggingface/hub/model"]
 
 
 def test_a_volunteer_cannot_have_a_secret_suggested(caplog):

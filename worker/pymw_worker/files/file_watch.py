@@ -153,6 +153,8 @@ class Watch(object):
 
     def __init__(self, folder, homes, user_home, ours):
         self._folder, self._homes, self._user_home, self._ours = folder, homes, user_home, ours
+        # A volunteer's worker may give the task a link as its home, and Hugging Face's library resolves that.
+        self._user_homes = user_home and [user_home, slashed(os.path.realpath(user_home))]
         self.is_ending = False
         self._listdir, self._lstat = os.listdir, os.lstat
         self._before = {}
@@ -307,7 +309,7 @@ class Watch(object):
         if name is None and not is_absolute(path) and below(_current_folder(self._folder), [self._folder]):
             name = from_folder(whole, self._folder)
         elif name is None:
-            in_home = self._user_home and below(whole, [self._user_home])
+            in_home = self._user_home and below(whole, self._user_homes)
             if self._user_home and below(self._user_home, self._ours) and in_home:  # a volunteer's
                 name = "~/" + in_home
             elif not below(whole, self._ours):

@@ -108,3 +108,23 @@ def wait_for_file(name):
     while not Path(name).exists():
         time.sleep(0.5)
     return int(Path("/proc/self/oom_score_adj").read_text())
+
+
+def take_noise(megabytes):
+    """Take memory that zram cannot compress, because it compresses each page by itself."""
+    import os
+
+    noise = os.urandom(1 << 20)
+    return len([bytearray(noise) for _ in range(megabytes)])
+
+
+def read_large_file(held, megabytes):
+    """Hold some megabytes, while a larger file fills the cache. Return the sum of both."""
+    from pathlib import Path
+
+    memory = b"x" * (held << 20)
+    with Path("large").open("w+b") as file:
+        for _ in range(megabytes):
+            file.write(memory[: 1 << 20])
+        file.seek(0)
+        return held + sum(1 for _ in iter(lambda: file.read(1 << 20), b""))

@@ -46,7 +46,13 @@ def test_a_command_line(words, advice, capsys):
         (pymw.Master, "mem", "memory"),
         (pymw.Master, "progres", "progress"),
         (pymw.Executor, "processes", "max_workers"),
+        (pymw.Executor, "initialiser", "initializer"),
+        (pymw.Executor, "maxtasksperchild", "max_tasks_per_child"),
         (pymw.Pool, "max_workers", "processes"),
+        (pymw.Pool, "n_jobs", "processes"),
+        (pymw.Pool, "process", "processes"),
+        (pymw.Pool, "mp_context", "context"),
+        (pymw.Pool, "max_tasks_per_child", "maxtasksperchild"),
     ],
 )
 def test_an_argument(opened, name, meant):
@@ -59,6 +65,15 @@ def test_all_arguments_of_a_master_are_known():
     assert set(unknown_options.OF_MASTER) == set(parameters) - {"arguments", "options"}
     with pytest.raises(TypeError, match=r"max_workers: it is an argument of pymw\.Master"):
         pymw.Options().changed(max_workers=2)
+
+
+def test_all_arguments_of_the_pools_are_known():
+    def own(opened):
+        return set(inspect.signature(opened).parameters) - {"options"}
+
+    of_master = set(unknown_options.OF_MASTER)
+    assert set(unknown_options.OF_EXECUTOR) == own(pymw.Executor) | of_master
+    assert set(unknown_options.OF_POOL) == own(pymw.Pool) | of_master - {"max_workers"}
 
 
 @pytest.mark.parametrize(("name", "place"), [("key", "BOINCInterface"), ("min_quorum", "set_boinc_args")])

@@ -20,7 +20,8 @@ from pymw.executor.pool_results import (
     MapResult,
 )
 from pymw.executor.worker_handle import RemoteWorker, WorkerHandle
-from pymw.tasks import checks
+from pymw.tasks import checks, unknown_options
+from pymw.tasks.options import DECLARATIONS
 
 if TYPE_CHECKING:
     from multiprocessing.context import BaseContext
@@ -80,8 +81,7 @@ class Pool(multiprocessing.pool.Pool):
             TypeError, ValueError: An argument has a wrong value.
         """
         self._state = TERMINATE  # for __del__, if an argument is refused
-        if "max_workers" in options:
-            raise TypeError("pymw.Pool has no argument max_workers; did you mean processes?")
+        unknown_options.check(options, DECLARATIONS, unknown_options.OF_POOL)
         if processes is not None and checks.whole("processes", processes, None) < 1:
             raise ValueError("Number of processes must be at least 1")
         if maxtasksperchild is not None and not (isinstance(maxtasksperchild, int) and maxtasksperchild > 0):

@@ -28,10 +28,10 @@ from pymw.programs.graph.call_arguments import are_atoms
 from pymw.programs.notices import ReplacedPool
 from pymw.programs.user_function import UserFunction
 from pymw.system import program_end, unread
-from pymw.tasks import checks, ending
+from pymw.tasks import checks, ending, unknown_options
 from pymw.tasks.declarations import Interfaces
 from pymw.tasks.ending import Ending
-from pymw.tasks.options import Options
+from pymw.tasks.options import DECLARATIONS, Options
 
 if TYPE_CHECKING:
     from multiprocessing.context import BaseContext
@@ -139,6 +139,7 @@ class Executor(Master, ProcessPoolExecutor):
             InterfaceError: The interface cannot be used.
             TypeError, ValueError: An argument has a wrong value.
         """
+        unknown_options.check(options, DECLARATIONS, unknown_options.OF_EXECUTOR)
         self._check_arguments(max_workers, mp_context, initializer, max_tasks_per_child)
         has_processes = interface in registry.WITH_WORKERS or (
             interface is None and not options.get("project")

@@ -287,6 +287,12 @@ def test_the_page_for_browsers_is_checked(project: FreshProject, web: Web) -> No
     assert "/sandbox/browser/ lets browsers take part" in project.setup("--check", status=None)
     upgrade = project.setup("--upgrade", "--runtime", "wasi", "--dry-run")
     assert "html/user/browser/, the page for browsers" in upgrade
+    config = project.folder / "config.xml"
+    settings = "<disable_account_creation>0</disable_account_creation><disable_account_creation_rpc/>"
+    config.write_text(config.read_text().replace("<config>", f"<config>{settings}", 1))
+    report = " ".join(project.setup("--check", status=None).split())
+    assert "lets browsers take part" not in report
+    assert "each creates an account: set <disable_account_creation_rpc> to 0" in report
 
 
 def test_daemons_that_died_and_a_stopped_project_are_found(project: FreshProject) -> None:

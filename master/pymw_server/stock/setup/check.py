@@ -327,7 +327,7 @@ def _web_server(home: ServerHome, state: Installation) -> Iterator[Finding]:
     if state.facts:
         checks.append(_served_facts(urljoin(base, home.facts.name), state.facts))
     if folder_name(BROWSER, WASI) in state.current():
-        checks.append(_browser_page(urljoin(base, BROWSER_PAGE)))
+        checks.append(_browser_page(home, urljoin(base, BROWSER_PAGE)))
     for findings in checks:
         try:
             yield from findings
@@ -395,9 +395,10 @@ def _served_facts(url: str, expected: project_facts.Facts) -> Iterator[Finding]:
         yield fault(f"{url} is not the file that pymw_setup has written", _LOOK)
 
 
-def _browser_page(url: str) -> Iterator[Finding]:
-    with _opened(url):
-        yield ok(f"{url} lets browsers take part")
+def _browser_page(home: ServerHome, url: str) -> Iterator[Finding]:
+    closed = publishing.closed_to_browsers(read_xml(home.folder / "config.xml"))
+    with _opened(url):  # a closed project is not a fault: browsers that have joined continue
+        yield ok(f"{url} answers, but {closed}" if closed else f"{url} lets browsers take part")
 
 
 def _download(home: ServerHome, state: Installation) -> Iterator[Finding]:

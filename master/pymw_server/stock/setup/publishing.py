@@ -22,10 +22,16 @@ from pymw_packager.names import APP, BROWSER_PAGE, VERSION_XML, hash_in, version
 from pymw_server.protocol import code_signing
 from pymw_server.stock import tools
 from pymw_server.stock.home import ServerHome
-from pymw_server.stock.setup import project_files
+from pymw_server.stock.setup import project_files, scheduling
 from pymw_server.stock.setup.installation import Installation
 from pymw_server.stock.xml_edit import XmlText
 
+# With each of these, BOINC's create_account.php refuses the request of the page for browsers.
+_AGAINST_ACCOUNTS = (
+    "disable_account_creation",
+    "disable_account_creation_rpc",
+    "account_creation_rpc_require_consent",
+)
 PUBLIC_KEY = "code_sign_public"
 # update_versions of release 1.2 ignores --noconfirm, and asks about the key and each version that it sees.
 _ANSWERS = b"y\n" * 200
@@ -128,6 +134,14 @@ def _run(
             link.parent.mkdir(parents=True, exist_ok=True)
             link.symlink_to(path, target_is_directory=True)
         return tools.run(home.folder, tool, *arguments, stdin=_ANSWERS, folder=folder)[1]
+
+
+def closed_to_browsers(config: XmlText) -> str:
+    """Return why config.xml keeps new browsers out, and what to change; "" if it lets them in."""
+    settings = " and ".join(f"<{name}>" for name in _AGAINST_ACCOUNTS if scheduling.is_on(config, name))
+    if not settings:
+        return ""
+    return f"no new browser can join, because each creates an account: set {settings} to 0 in config.xml"
 
 
 def write_browser_page(home: ServerHome, name: str, version: Path) -> None:

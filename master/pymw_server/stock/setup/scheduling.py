@@ -48,7 +48,7 @@ def add_settings(config: XmlText, quorum: int | None) -> list[str]:
     if setting(config, _RESEND) is None:
         _turn_on(config, _RESEND)
         changes.append(f"{_RESEND} is on")
-    if (quorum or 1) > 1 and not _is_on(config, _PER_HOST) and not _is_on(config, _PER_USER):
+    if (quorum or 1) > 1 and not is_on(config, _PER_HOST) and not is_on(config, _PER_USER):
         _turn_on(config, _PER_HOST)
         changes.append(f"{_PER_HOST} is on, for all applications")
     return changes
@@ -56,7 +56,7 @@ def add_settings(config: XmlText, quorum: int | None) -> list[str]:
 
 def check(config: XmlText, quorum: int) -> Iterator[Finding]:
     """Check that the scheduler's settings suit the tasks' quorum and length."""
-    settings = [name for name in (_PER_HOST, _PER_USER) if _is_on(config, name)]
+    settings = [name for name in (_PER_HOST, _PER_USER) if is_on(config, name)]
     if settings:
         yield ok(f"{settings[0]}: the results of a task come from different computers")
     elif quorum > 1:
@@ -65,7 +65,7 @@ def check(config: XmlText, quorum: int) -> Iterator[Finding]:
             "--quorum",
             quorum,
         )
-    if not _is_on(config, _RESEND):
+    if not is_on(config, _RESEND):
         yield fault(
             "a task that is lost on its way to a computer waits for its deadline",
             f"write <{_RESEND}>1</{_RESEND}> into the <config> of config.xml",
@@ -91,7 +91,7 @@ def setting(config: XmlText, name: str) -> str | None:
     return None if node is None else config.text(node).strip()
 
 
-def _is_on(config: XmlText, name: str) -> bool:
+def is_on(config: XmlText, name: str) -> bool:
     """Return whether a setting is on. As in BOINC's parse_bool, <name/> means on, too."""
     node = _entry(config, name)
     return node is not None and (node.empty or setting(config, name) not in ("", "0"))

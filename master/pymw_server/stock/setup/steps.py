@@ -363,6 +363,8 @@ class Setup:
         )
         name = scheduling.setting(self._config, "long_name") or self._home.folder.name
         publishing.write_browser_page(self._home, name, version)
+        if closed := publishing.closed_to_browsers(self._config):
+            return f"written, but {closed}"
         return f"written; {self._home.master_url}{BROWSER_PAGE}"
 
     def _other_classes(self, state: Installation) -> set[str]:

@@ -93,6 +93,21 @@ def test_a_cancelled_job_of_an_earlier_start_counts_for_the_later_one(project, s
     assert project.account().count("waiting") == 1
 
 
+def test_batches_with_similar_names_keep_their_own_progress(site, submit):
+    for batch, jobs in (("scan", 1), ("scan_2", 2)):
+        for number in range(jobs):
+            submit(f"{batch}-{number}", batch=batch)
+    for number in range(3):  # by URL, each submission is a batch
+        submit(f"{RUNS[0]}_{number}", batch=f"{RUNS[0]}_{number + 1}", function="simulate")
+    site.sign_in()
+    for batch, shown in (
+        ("scan", "0 of 1 task"),
+        ("scan_2", "0 of 2 tasks"),
+        (f"{RUNS[0]}_2", "0 of 3 tasks"),
+    ):
+        assert shown in read(site, f"{OWNER}/all", batch=batch)
+
+
 def test_one_of_a_kind_is_in_the_singular(site, new_client, submit):
     for number in range(3):
         submit(f"{RUNS[0]}_{number}", batch=RUNS[0], function="simulate")

@@ -4,8 +4,9 @@ os.fork does not suit a spot check:
 
 * It runs the handlers of C libraries and of Python in the program. OpenBLAS's deadlocks if another thread is
   multiplying matrices, and jax's warns.
-* In the fork it runs further handlers, and frees what other threads have in a `threading.local`, all before
-  there is a sandbox. A SQLite connection would then delete the journal of the program's transaction.
+* In the fork it runs further handlers, and frees what belongs to other threads, such as the values of a
+  `threading.local` or a `ContextVar`, all before there is a sandbox. A SQLite connection would then delete
+  the journal of the program's transaction.
 
 So this module calls the C library's `_Fork`, which runs no handlers, and repairs the fork's interpreter
 itself. Until that is done, the fork must not run a line of Python: it would offer the GIL to a thread that
@@ -23,9 +24,8 @@ import gc
 import os
 import sys
 import sysconfig
-import threading
 from collections import deque
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from functools import partial
 from itertools import chain, repeat, starmap, tee
@@ -34,7 +34,9 @@ from typing import Any
 
 Step = Callable[[], object]
 
-_thread_data: list[Any] = []  # in a fork: what the program's threads have had in each threading.local
+# Each PyThreadState begins with the pointers `prev`, `next` and `interp` (Include/cpython/pystate.h).
+_LINKS_SIZE = 2 * ctypes.sizeof(ctypes.c_void_p)
+
 _handler_lists: list[list[Step]] = []  # in a fork: Python's own list of `after_in_child` handlers
 _postponed: list[Step] = []  # the handlers that were in it
 
@@ -51,7 +53,10 @@ def is_possible() -> bool:
     """Return whether this system has `_Fork` (glibc 2.34), and a GIL keeps other threads out of Python."""
     if sys.platform != "linux" or sys.implementation.name != "cpython":
         return False
-    return not sysconfig.get_config_var("Py_GIL_DISABLED") and hasattr(ctypes.PyDLL(None), "_Fork")
+    if sysconfig.get_config_var("Py_GIL_DISABLED") or not hasattr(ctypes.PyDLL(None), "_Fork"):
+        return False
+    after_links = ctypes.c_void_p.from_address(_c_function("PyThreadState_Get")() + _LINKS_SIZE)
+    return bool(after_links.value == _c_function("PyInterpreterState_Get")())
 
 
 def fork() -> int:
@@ -64,8 +69,8 @@ def fork() -> int:
         partial(sys.setprofile, None),
         gc.disable,
         gc.unfreeze,  # or gc.get_referrers would miss the frozen objects
-        partial(_thread_data.extend, _data_of_threads()),
-        partial(_handler_lists.extend, filter(list.__instancecheck__, _referrers([_marker]))),
+        _hiding_other_threads(),
+        partial(_handler_lists.extend, filter(list.__instancecheck__, _referrers(_marker))),
         partial(_postponed.extend, chain.from_iterable(_handler_lists)),
         partial(deque, map(list.clear, _handler_lists)),
     ]
@@ -106,18 +111,24 @@ def _fork(first_steps: list[Step]) -> int:
     return child
 
 
-def _data_of_threads() -> Iterator[Any]:
-    """Return a lazy iterator that has the dictionary of each thread in each threading.local."""
-    instances = _referrers(_with_subclasses(threading.local))  # an instance refers to its class
-    tables = chain.from_iterable(map(gc.get_referents, instances))
-    return chain.from_iterable(map(gc.get_referents, tables))
+def _hiding_other_threads() -> Step:
+    """Return a step after which the repair finds no other thread, and so frees none of their objects.
+
+    The repair follows the links from the newest thread state and from this thread's. So the step adds an
+    empty thread state, and cuts the links of both.
+    """
+    new_state = _c_function("PyThreadState_New", ctypes.c_void_p)
+    memset = _c_function("memset", ctypes.c_void_p, ctypes.c_int, ctypes.c_size_t)
+    newest = map(new_state, [_c_function("PyInterpreterState_Get")()])
+    states = chain(newest, [_c_function("PyThreadState_Get")()])
+    return partial(deque, map(memset, states, repeat(0), repeat(_LINKS_SIZE)))
 
 
-def _referrers(objects: Iterable[object]) -> Iterator[Any]:
-    """Return a lazy iterator over what refers to these. Unlike gc.get_objects, it copies no memory pages."""
-    return chain.from_iterable(starmap(gc.get_referrers, [tuple(objects)]))
+def _c_function(name: str, *argument_types: Any) -> Any:
+    """Return a function of Python or the C library that returns a pointer. It keeps the GIL."""
+    return ctypes.PYFUNCTYPE(ctypes.c_void_p, *argument_types)((name, ctypes.pythonapi))
 
 
-def _with_subclasses(base: type) -> list[type]:
-    subclasses: list[type] = type.__subclasses__(base)
-    return [base, *(each for subclass in subclasses for each in _with_subclasses(subclass))]
+def _referrers(target: object) -> Iterator[Any]:
+    """Return a lazy iterator over what refers to it. Unlike gc.get_objects, it copies no memory pages."""
+    return chain.from_iterable(map(gc.get_referrers, [target]))

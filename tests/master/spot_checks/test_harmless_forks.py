@@ -17,7 +17,7 @@ OPEN_FILE = "it uses a file or connection that the program has open"
 
 # The functions reach the program's things only in its fork, because these cannot be sent.
 BUSY_PROGRAM = """
-    import atexit, fcntl, logging, sqlite3, threading, numpy
+    import atexit, contextvars, fcntl, logging, sqlite3, threading, numpy
     os.mkdir("{checks}"), os.chdir("{checks}")
     logging.basicConfig(filename="log", format="%(message)s")
     logging.getLogger("pymw").propagate = False
@@ -33,14 +33,16 @@ BUSY_PROGRAM = """
     own = sqlite3.connect("own.db")
     own.execute("create table t (n)"), own.execute("insert into t values (1)")
     local, began, is_over = threading.local(), threading.Event(), threading.Event()
+    diary = contextvars.ContextVar("diary")
     def multiply():
+        diary.set(open("diary", "w")), diary.get().write("once")
         local.folder = tempfile.TemporaryDirectory(dir=".")
         local.db = sqlite3.connect("other.db")
         local.db.execute("create table t (n)"), local.db.execute("insert into t values (2)")
         began.set()
         matrix = numpy.ones((300, 300))
         while not is_over.is_set(): matrix @ matrix
-        local.db.commit(), os.rmdir(local.folder.name)
+        local.db.commit(), os.rmdir(local.folder.name), diary.get().close()
     thread = threading.Thread(target=multiply); thread.start(); began.wait()
 
     def in_fork(statement):

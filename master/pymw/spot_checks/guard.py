@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 import select
+import signal
 import socket
 import sys
 from collections.abc import Sequence
@@ -53,6 +54,7 @@ def main() -> None:
 
 def leave_behind(journal: uses.Journal) -> socket.socket:
     """Continue in a fork, and return its channel to this process, which becomes its guard."""
+    signal.signal(signal.SIGCHLD, signal.SIG_DFL)  # if the program ignores it, no child could be waited for
     process.adopt_orphans()
     last_resort = Guard()
     own_end, childs_end = socket.socketpair()

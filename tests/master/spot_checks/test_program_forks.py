@@ -188,6 +188,7 @@ def test_a_program_with_unusual_settings_is_compared(run):
     output = run(f"""{HIDDEN}
         import gc, numpy
         socket.setdefaulttimeout(1e-6)
+        signal.signal(signal.SIGCHLD, signal.SIG_IGN)
         descriptors = [os.open(os.devnull, os.O_RDONLY) for _ in range(300)]
         MATRIX = numpy.random.default_rng(0).random((400, 400))
         MATRIX @ MATRIX  # starts the threads of BLAS

@@ -70,7 +70,10 @@ with pymw.Master("boinc", project=sys.argv[1], spot_check=True, environment=Fals
 ORDINARY = Path(__file__).parents[2] / "benchmarks" / "ordinary"
 WITH_CHECKS = """
 def _options():
-    return {"interface": "boinc", "project": sys.argv[2], "spot_check": True}
+    options = {"interface": "boinc", "project": sys.argv[2], "spot_check": True}
+    if sys.argv[0].endswith(("reading_files.py", "writing_files.py")):  # they are written for own cores
+        options["files"] = True
+    return options
 """
 
 

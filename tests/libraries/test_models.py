@@ -11,6 +11,7 @@ import pytest
 from pymw_server.embedded.project import Project
 
 from tests.embedded import books
+from tests.embedded.conftest import opened
 from tests.embedded.server import Server, reserved_port
 from tests.libraries import models
 from tests.support.examples import ROOT
@@ -64,9 +65,9 @@ def lab(tmp_path, boinc_client):
 
 
 @pytest.fixture
-def user(tmp_path):
+def user(tmp_path_factory):
     """The variables of a user who has logged in to the hub. No client sends this token."""
-    home = tmp_path / "home"
+    home = tmp_path_factory.mktemp("home")
     (home / ".cache" / "huggingface").mkdir(parents=True)
     (home / ".cache" / "huggingface" / "token").write_text("hf_invalid", encoding="utf-8")
     cache = os.environ.get("XDG_CACHE_HOME") or str(Path.home() / ".cache")
@@ -144,7 +145,7 @@ def embed(text): return load_model().encode(text), os.getenv("HF_HUB_OFFLINE")
 expected, _ = embed("a text")
 load_model.cache_clear()
 files = ["~/.cache/huggingface/hub/models--sentence-transformers--all-MiniLM-L6-v2/"]
-with pymw.Master("boinc", project=sys.argv[1], packages=["torch"], files=files, memory="1GB") as master:
+with pymw.Master("boinc", project=sys.argv[1], environment=False, files=files, memory="1GB") as master:
     vector, offline = master.submit(embed, "a text").result()
 assert numpy.allclose(vector, expected, atol=1e-6) and offline == "1"
 """
@@ -152,9 +153,15 @@ assert numpy.allclose(vector, expected, atol=1e-6) and offline == "1"
 
 @models.needs_models
 @pytest.mark.timeout(3000)
-def test_a_volunteer_loads_a_model_by_its_name_without_the_network_or_a_login(tmp_path, lab, user):
+def test_a_volunteer_loads_a_model_by_its_name_without_the_network_or_a_login(
+    tmp_path, boinc_client, packages, user, monkeypatch
+):
+    """The volunteer's own Python has the libraries, because packing torch takes minutes."""
+    monkeypatch.setenv("PATH", str(models.python().parent.resolve()), prepend=os.pathsep)
     (tmp_path / "main.py").write_text(FROM_THE_CACHE, encoding="utf-8")
-    said = models.run(tmp_path, "main.py", lab.folder, **user).stderr
+    with opened(tmp_path, packages) as made:
+        made.add_client()
+        said = models.run(tmp_path, "main.py", made.project.folder, **user).stderr
     print(said)
     assert "huggingface/token" not in said
 

@@ -1,4 +1,3 @@
-# mypy: disable-error-code="import-not-found"
 """Embeds each text of a folder with a pretrained model, and saves the vectors in embeddings.npz.
 
 pip install onnxruntime tokenizers

@@ -100,6 +100,7 @@ was not tried.
 | a new app version takes over from the old one; one of 1.5.0 still works | | | 1.9.0 | |
 | an upgrade keeps its packages; the code signing key is offline | | | 1.9.0 | |
 | the remedy for a transitioner that exits with "Duplicate entry" | | | 1.9.0 | |
+| old batches are deleted, and a crashing `db_purge` recovers; `--check` behind `mod_cgid` | | | 1.11.0 | |
 | agreement within a tolerance | | | 1.9.0 | |
 | the wasi runtime with a quorum | | | 1.5.0 | |
 | large data; turns between two programs with packages | | | 1.4.0 | |

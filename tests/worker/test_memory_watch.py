@@ -237,6 +237,18 @@ def test_in_a_container_its_limit_says_what_is_large(meminfo, monkeypatch, avail
     assert memory_watch.MemoryWatch(lambda: [0]).look() == gives_way
 
 
+@pytest.mark.parametrize(
+    ("used", "swap", "is_short"), [(3600, 0, False), (3990, 0, True), (3990, 2000, False)]
+)
+def test_a_group_is_short_only_when_the_kernel_is_about_to_kill(meminfo: Meminfo, used, swap, is_short):
+    meminfo.set(15000, swap=swap, total=16000)
+    meminfo.join("0::/")
+    meminfo.set_group("", {"max": 4000, "current": used})
+    watch = memory_watch.MemoryWatch(list)
+    watch.look()
+    assert watch.has_seen_shortage() == is_short
+
+
 @pytest.mark.parametrize("total", [2000, 16000, 256000])
 def test_it_sees_a_shortage_before_earlyoom_does_and_forgets_it(meminfo: Meminfo, monkeypatch, total) -> None:
     now = [0.0]

@@ -22,7 +22,7 @@ _IDLE = 16 << 20  # bytes that an idle Python holds; forks share most of them
 _CAUSE = 0.1  # of the memory, which our processes must hold together
 _RESERVE, _MOST_RESERVE = 1.0 / 16, 256 << 20  # of the memory, and in bytes: with less, it is nearly gone
 _EARLYOOM = 0.1  # of the memory; with less, daemons such as earlyoom end processes
-SCARCE = 0.125  # of the memory; with less, there is a shortage
+SCARCE = 0.125  # of the computer's memory; with less, there is a shortage
 _SHORTAGE_LASTS = 5.0  # seconds after the last look that saw it: a large process takes a while to end
 
 _FILL_RATE = 4e9  # bytes a second that programs are expected to take at most
@@ -75,7 +75,7 @@ class MemoryWatch(object):
         if is_short(supplies):
             self._shortage_ends = now + _SHORTAGE_LASTS
         else:  # a look must see the shortage before earlyoom ends it
-            until_next_look = min([left] + [each.available - _EARLYOOM * each.total for each in supplies])
+            until_next_look = min(left, supplies[0].available - _EARLYOOM * supplies[0].total)
         self._next_look = now + min(max(SHORTEST_PAUSE, until_next_look / _FILL_RATE), _LONGEST_PAUSE)
         is_due = self._is_ranking_due(left, supply.total, now)
         self._was_gone = left < 0
@@ -135,8 +135,15 @@ def of_worker():
 
 
 def is_short(supplies):
-    """Return whether one of these supplies is so low that processes may be killed for their memory."""
-    return any([supply.available < SCARCE * supply.total for supply in supplies])
+    """Return whether processes may be killed for their memory, given what memory.supplies returns.
+
+    earlyoom acts early, but looks only at the computer. A group is often well filled, since its limit is
+    chosen to fit, and the kernel kills there only when nothing is left.
+    """
+    if not supplies:
+        return False
+    computer = supplies[0]
+    return computer.available < SCARCE * computer.total or min(map(_left_of, supplies)) < 0
 
 
 def _left_of(supply):

@@ -10,7 +10,7 @@ import pytest
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from pymw.tasks.task_keys import TaskKey, sign
 from pymw_worker import names
-from pymw_worker.formats import bundle
+from pymw_worker.formats import bundle, outcome
 from pymw_worker.posix import landlock
 from pymw_worker.stay import messages
 
@@ -103,6 +103,15 @@ def test_a_process_that_leaves_a_damaged_value_serves_no_further_job(carrier):
     ending = carrier.ending_of(job_of(carrier.remote, f"exec({damage!r}, {{}})"))
     assert "left a damaged outcome" in ending.stderr
     assert call(carrier)[1] == 1
+
+
+def test_a_job_s_error_does_not_name_the_disk_limit_that_an_earlier_job_has_met(carriers, project):
+    carrier = carriers(SOURCE, "os.kill(os.getpid(), 25)", keep="first")  # SIGXFSZ
+    carrier.client.fields["rsc_disk_bound"] = 10**9
+    carrier.client.write_init_data()
+    carrier.begin()
+    ending = carrier.ending_of(job_of(project, "int('job %d' % len(jobs))"))
+    assert outcome.read(ending.outputs[names.RESULT]).message.endswith("'job 2'")
 
 
 def test_each_job_has_its_own_data_files(carrier):

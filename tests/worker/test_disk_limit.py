@@ -13,13 +13,16 @@ from tests.support.soak import more
 from tests.worker.job import Jobs
 
 WRITING = """
-import sqlite3, subprocess, sys, tempfile
+import contextlib, sqlite3, subprocess, sys, tempfile
 from pymw_worker.wrappers.calls import Calls
 from pymw_worker.wrappers.command import Command
 SIZE = 1 << 20
 def write(how):
     if how == "file":
         open("large", "wb").write(bytes(SIZE))
+    if how == "caught":
+        with contextlib.suppress(OSError):
+            write("file")
     if how == "command":
         Command(["sh", "-c", "head -c %d /dev/zero > large; status=$?; rm large; exit $status" % SIZE])()
     if how == "program that ignores the signal":
@@ -64,8 +67,8 @@ def test_an_exception_that_composes_its_message_gets_a_note(jobs: Jobs) -> None:
 
 
 def test_the_other_calls_of_its_job_are_not_affected(jobs: Jobs) -> None:
-    job = jobs(WRITING, "own failure", "file", "own error", "nothing", fields=LIMIT)
+    job = jobs(WRITING, "own failure", "file", "own error", "caught", "own error", fields=LIMIT)
     assert job.run() == 0, job.stderr()
     values, failures = job.value()
     assert values[3] == "written"
-    assert ["disk=" in repr(failures[call]) for call in range(3)] == [False, True, False]
+    assert ["disk=" in repr(failures[call]) for call in (0, 1, 2, 4)] == [False, True, False, False]

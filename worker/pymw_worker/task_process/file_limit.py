@@ -16,7 +16,7 @@ _SIGXFSZ = 25  # on Linux and macOS; the kernel sends it with each write that it
 _OF_SIGNAL = (-_SIGXFSZ, 128 + _SIGXFSZ)  # the exit statuses of a program, and of a shell that has run it
 
 _limit = []  # its bytes, if the worker has set it
-_signals = []  # has an entry if one has come since the last failure
+_signals = []  # has an entry if one has come during the running call
 
 
 def watch(nbytes):
@@ -34,6 +34,11 @@ def _note_signal(number, frame):
     _signals[:] = [number]
 
 
+def begin_call():
+    """Forget that an earlier call has met the limit. It may have caught the error, and gone on."""
+    del _signals[:]
+
+
 def explain(errors, slot, folder):
     """Add the HINT to an exception if the limit has caused it.
 
@@ -43,10 +48,8 @@ def explain(errors, slot, folder):
     """
     if not (errors and (_limit or in_wasi.HERE)):  # the runtime has its own limit
         return
-    has_signal = bool(_signals)
-    del _signals[:]
     try:
-        if has_signal or [error for error in errors if _shows_limit(error, slot, folder)]:
+        if _signals or [error for error in errors if _shows_limit(error, slot, folder)]:
             _add_hint(errors[0])
     except Exception:  # the exception's own code has failed, and must not take its place
         pass

@@ -19,7 +19,7 @@ from time import sleep
 from pymw_worker import checkpoint, names
 from pymw_worker.system import durable
 from pymw_worker.task_api import progress_file
-from pymw_worker.task_process import leaving, left_files
+from pymw_worker.task_process import file_limit, leaving, left_files
 
 LEFT_FILES = "pymw_left_files"
 
@@ -83,6 +83,7 @@ class Keeping(object):
             if job is not None:
                 checkpoint.begin_job(job.checkpoint)
                 progress_file.begin_job()
+                file_limit.begin_call()
                 self._files.begin_job(job.checkpoint)
             return job
         except Exception:  # the task has broken something, which must not cost it its outcome

@@ -282,6 +282,9 @@ class _Ended(object):
             return
         if self._journal is not None:
             self._write_journal()
+        file_limit = sys.modules.get("pymw_worker.task_process.file_limit")  # older workers lack it
+        if file_limit is not None:
+            file_limit.begin_call()
         reporting.begin_part(len(self.values), len(self._calls) - self.first)
         checkpoint.begin_call(number, (self.first, self.values, self.failures, self._traces))
         now = time.time()

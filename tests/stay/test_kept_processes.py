@@ -229,5 +229,5 @@ def test_a_project_s_jobs_get_the_grant_but_never_with_a_quorum(tmp_path, quorum
             master.options(keep_process=True).submit(abs, 2)
             master.map(abs, [3])
             wait_for(lambda: len(staged()) == 3, "three jobs")
-            assert sorted(bool(arguments.keep(str(path))) for path in staged()) == granted
+            assert sorted(bool(arguments.read_options(str(path)).keep) for path in staged()) == granted
             master.shutdown(cancel_futures=True)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import pickle
 import time
-from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
@@ -113,14 +112,10 @@ def test_a_program_that_did_not_ask_hears_nothing(jobs: Jobs) -> None:
     assert job.log().reports == b""
 
 
-def test_all_tasks_of_a_computer_send_messages_at_the_same_moment(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    path = tmp_path / "pymw_arguments"
-    path.write_bytes(arguments.pack("0" * 64, "test", b"", live=arguments.Live(60)))
+def test_all_tasks_of_a_computer_send_messages_at_the_same_moment(monkeypatch: pytest.MonkeyPatch) -> None:
     moments = set()
     for now in (1000.0, 1013.5, 1026.9):
         monkeypatch.setattr(live.time, "time", lambda now=now: now)
-        messages = live.Messages(None, SimpleNamespace(computer=7), Clock(), str(path), None)
+        messages = live.Messages(None, SimpleNamespace(computer=7), Clock(), arguments.Live(60), None)
         moments.add(now + messages._pause())
     assert moments == {1027.0}

@@ -11,7 +11,15 @@ from pymw_worker.errors import Unloadable
 from pymw_worker.stay import invitation as invitations
 from pymw_worker.stay import messages
 from pymw_worker.stay.client_fields import Forbidden
-from pymw_worker.supervisor import environment, options, slot_links, supervise, tidying, workspace
+from pymw_worker.supervisor import (
+    environment,
+    job_options,
+    options,
+    slot_links,
+    supervise,
+    tidying,
+    workspace,
+)
 from pymw_worker.supervisor.interruption import Interrupted, Interruption
 from pymw_worker.system.clock import Clock
 from pymw_worker.system.stderr import open_stderr, say, say_unloadable
@@ -128,9 +136,19 @@ def _supervise(slot, task_options, interruption, python, loaded):
     starter, keeper = environment.starter(interruption, loaded), None
     try:
         client = clients.connect(slot.folder, clock)
-        stay, keeper = _stay(slot, client, clock, task_options, interruption, python)
+        worker_options = job_options.read(slot.resolve(task_options.arguments))
+        stay, keeper = _stay(slot, client, clock, task_options, worker_options, interruption, python)
         supervisor = supervise.Supervisor(
-            slot, client, clock, task_options, interruption, starter.start, python, stay, keeper
+            slot,
+            client,
+            clock,
+            task_options,
+            interruption,
+            starter.start,
+            python,
+            stay,
+            keeper,
+            worker_options,
         )
         code = supervisor.run()
     finally:
@@ -143,10 +161,10 @@ def _supervise(slot, task_options, interruption, python, loaded):
     return code
 
 
-def _stay(slot, client, clock, task_options, interruption, python):
+def _stay(slot, client, clock, task_options, worker_options, interruption, python):
     """Return a function that returns the job's Stay, and its Keeper; both None if the job must not stay."""
     try:
-        invitation = invitations.find(slot, task_options)
+        invitation = invitations.find(slot, task_options, worker_options)
     except (Forbidden, EnvironmentError):  # if the task needs such a file, the supervisor tells the project
         say(messages.NO_STAY + message_of(sys.exc_info()[1]))
         return None, None

@@ -7,7 +7,6 @@ import binascii
 import hashlib
 import time
 
-from pymw_worker.formats import arguments
 from pymw_worker.formats.log import KEPT, Tail
 from pymw_worker.system import durable
 
@@ -15,7 +14,6 @@ FOLDER = "/page/"
 _COMMAND = FOLDER + "command"  # what to start: the words of the runtime's command line, with NUL between
 _REQUESTS = FOLDER + "requests"  # lines for the runtime, of which the page removes those that it has read
 _STATE = FOLDER + "state"  # the page's: CPU seconds, bytes of memory and, if the task has ended, its status
-_ARGUMENTS = "arguments="  # in the command, before the path of the task's arguments
 
 
 def spawn(command, folder, environment, listens=False):
@@ -23,11 +21,6 @@ def spawn(command, folder, environment, listens=False):
     seed = command.index("--seed") + 1
     key = hashlib.sha256(command[seed].encode("utf-8")).digest()  # novm: the runtime's Python is new
     words = command[1:seed] + [str(binascii.hexlify(key).decode("ascii"))] + command[seed + 1 :]
-    # The page must know the time limit: this worker gets no turn until the task reaches a safe point.
-    (path,) = [word[len(_ARGUMENTS) :] for word in words if word.startswith(_ARGUMENTS)]
-    limit = arguments.timeout(path)
-    if limit is not None:
-        words = ["--timeout", repr(limit)] + words
     durable.write_in_place(_STATE, "0 0".encode("ascii"))
     durable.write_in_place(_COMMAND, "\0".join(words).encode("utf-8"))
     return Tree()

@@ -5,6 +5,7 @@ from pymw_worker.errors import FormatError
 from pymw_worker.formats import container, outcome, shared_disk
 
 KIND = "arguments"
+UNREAD = True  # the value of an option of which `read_options` only tells that it is set
 
 _YES = "yes"
 _TIMEOUT = "timeout"
@@ -55,16 +56,19 @@ class Live(object):
 class WorkerOptions(object):
     """What an arguments file tells the worker besides the call. Give each attribute as a keyword.
 
-    To add an option, give it a default here, a line in `write`, and a function that reads it.
+    To add an option, give it a default here, and a line in `write` and in `read_options`. Each runner must
+    then say in its Treatment what it does with the option.
 
     Attributes:
         run, network, agreement, live: as in Arguments.
         outputs: patterns of the output files to return.
-        most: the bytes of files that the task may write, and so of its output files; None for no limit.
+        most: the bytes of files that the task may write; None if the file does not say.
+        most_returned: the bytes of its output files; None for no limit. By default `write` takes `most`, but
+            the files of older masters have only this limit.
         timeout: seconds that the task may run; None for no limit.
-        gpu: as the function `gpu` returns it.
-        keep: likewise.
-        map_name: as `map_of` returns it; it is written only with `keep`.
+        gpu: the kind of GPU that the task needs, and its least bytes of memory; None for no GPU.
+        keep: the name of the task's program if the task may share a process with other jobs; otherwise "".
+        map_name: a name that only the jobs of one map have; it is written only with `keep`.
         wish: a shared_disk.Wish, or None.
     """
 
@@ -74,6 +78,7 @@ class WorkerOptions(object):
     live = None
     outputs = ()
     most = None
+    most_returned = None
     timeout = None
     gpu = None
     keep = ""
@@ -85,6 +90,28 @@ class WorkerOptions(object):
             if not hasattr(WorkerOptions, name):
                 raise TypeError("an arguments file has no option %s" % name)
         self.__dict__.update(given)
+
+
+class Treatment(object):
+    """What one runner of tasks does with the fields of WorkerOptions. A test checks that it names each one.
+
+    Args:
+        implements: the names of the fields that it acts on.
+        refuses: by name, why it does not run a task that has the option.
+        ignores: by name, why the task may run there without it.
+    """
+
+    def __init__(self, implements, refuses, ignores):
+        self.implements = implements
+        self.refuses = refuses
+        self.ignores = ignores
+
+    def refusal(self, options):
+        """Return why the runner does not run a task with these WorkerOptions; "" if it does."""
+        for name in sorted(self.refuses):
+            if getattr(options, name) != getattr(WorkerOptions, name):
+                return self.refuses[name]
+        return ""
 
 
 def write(bundle, task, pickle, options, compress=False):
@@ -108,7 +135,8 @@ def write(bundle, task, pickle, options, compress=False):
         facts["live"] = "%d%s" % (options.live.period, _WITH_OUTPUT if options.live.output else "")
     members = {_ARGUMENTS: pickle}
     if options.outputs:
-        members[_OUTPUTS] = text.to_bytes("\n".join(["%d" % (options.most or 0)] + list(options.outputs)))
+        most = options.most_returned or options.most or 0
+        members[_OUTPUTS] = text.to_bytes("\n".join(["%d" % most] + list(options.outputs)))
     if options.gpu:
         members[_GPU] = text.to_bytes("%s %d" % options.gpu)
     if options.wish:
@@ -149,126 +177,84 @@ def pack(
 
 
 def read(source):
-    """Read an arguments file (path or bytes) and check all of it; returns Arguments. Raises FormatError."""
+    """Read the call in an arguments file (path or bytes), and check it; returns Arguments.
+
+    Raises FormatError.
+    """
     box = container.read(source, KIND)
     required = [name for name in box.members if name not in (_OUTPUTS, _GPU, shared_disk.MEMBER)]
     if required != [_ARGUMENTS] or "bundle" not in box.facts:
         raise FormatError("the arguments file lacks its arguments or its code bundle, or has other members")
-    facts = box.facts
+    options = _options_in_facts(box.facts)
     return Arguments(
-        facts["bundle"],
-        facts.get("task", ""),
+        box.facts["bundle"],
+        box.facts.get("task", ""),
         box.read(_ARGUMENTS),
-        facts.get("run", ""),
-        _network(box),
-        facts.get(outcome.AGREEMENT, ""),
-        _live(box),
+        options.run,
+        options.network,
+        options.agreement,
+        options.live,
     )
 
 
-def agreement(source):
-    """Return the agreement of an arguments file: when two results agree. Raises FormatError."""
-    return container.read(source, KIND).facts.get(outcome.AGREEMENT, "")
+def read_options(source, with_patterns=True):
+    """Return the WorkerOptions of an arguments file (path or bytes). Raises FormatError.
 
+    Their `wish` is UNREAD if the file has one: it counts only if it comes from the very bytes whose signature
+    is checked (supervisor/shared_disk.py).
 
-def outputs(source):
-    """Return the patterns of the output files to return, and the most bytes that these may have.
-
-    None instead of the bytes means no limit. Raises FormatError.
+    Args:
+        with_patterns: False makes `outputs` UNREAD if the file has any.
     """
     box = container.read(source, KIND)
-    if _OUTPUTS not in box.members:
-        return [], None
-    lines = text.to_text(box.read(_OUTPUTS)).split("\n")
+    options = _options_in_facts(box.facts)
+    if _GPU in box.members:
+        options.gpu = _gpu(box.read(_GPU))
+    if shared_disk.MEMBER in box.members:
+        options.wish = UNREAD
+    if _OUTPUTS in box.members and with_patterns:
+        options.outputs, options.most_returned = _outputs(box.read(_OUTPUTS))
+    elif _OUTPUTS in box.members:
+        options.outputs = UNREAD
+    return options
+
+
+def _options_in_facts(facts):
+    return WorkerOptions(
+        run=facts.get("run", ""),
+        network=facts.get("network") == _YES,
+        agreement=facts.get(outcome.AGREEMENT, ""),
+        live=_live(facts.get("live", "")),
+        most=_positive(int, facts.get(_DISK, "")),
+        timeout=_positive(float, facts.get(_TIMEOUT, "")),
+        keep=facts.get(_KEEP, ""),
+        map_name=facts.get(_MAP, ""),
+    )
+
+
+def _positive(convert, fact):
+    """Return the number in a fact; None unless it has one above 0."""
     try:
-        return lines[1:], int(lines[0]) or None
+        number = convert(fact)
     except ValueError:
-        raise FormatError("the arguments file does not say how large the output files may be")
-
-
-def ask_for_files(path):
-    """Return whether the arguments in a file ask for output files."""
-    try:
-        return _OUTPUTS in container.read(path, KIND).members
-    except FormatError:
-        return False
-
-
-def ask_for_shared_disk(path):
-    """Return whether the arguments in a file ask to run on the program's disk, without a sandbox."""
-    try:
-        return shared_disk.MEMBER in container.read(path, KIND).members
-    except FormatError:
-        return False
-
-
-def timeout(path):
-    """Return the time limit of the task in seconds from an arguments file; None for no limit."""
-    try:
-        seconds = float(container.read(path, KIND).facts.get(_TIMEOUT, ""))
-    except ValueError:  # includes FormatError, which the task's process reports
         return None
-    if seconds > 0:
-        return seconds
-    return None
+    return number if number > 0 else None
 
 
-def disk(path):
-    """Return the bytes of files that the task may write, from an arguments file; 0 if it does not say."""
-    try:
-        return max(0, int(container.read(path, KIND).facts.get(_DISK, "")))
-    except ValueError:  # includes FormatError, which the task's process reports
-        return 0
+def _live(fact):
+    period = fact.replace(_WITH_OUTPUT, "")
+    return Live(int(period), fact.endswith(_WITH_OUTPUT)) if period.isdigit() else None
 
 
-def ask_for_network(path):
-    """Return whether the arguments in a file ask for the network."""
-    try:
-        return _network(container.read(path, KIND))
-    except FormatError:
-        return False  # the task will not run at all
-
-
-def keep(path):
-    """Return the name of the task's program if the task may share a process with other jobs; otherwise ""."""
-    try:
-        return container.read(path, KIND).facts.get(_KEEP, "")
-    except FormatError:
-        return ""  # the task will not run at all
-
-
-def map_of(path):
-    """Return a name that only the jobs of one map have, if they may share a process; otherwise ""."""
-    try:
-        return container.read(path, KIND).facts.get(_MAP, "")
-    except FormatError:
-        return ""  # the task will not run at all
-
-
-def gpu(path):
-    """Return the kind of graphics card that a task needs, and its least bytes of memory; None for no card."""
-    try:
-        box = container.read(path, KIND)
-        if _GPU not in box.members:
-            return None
-        kind, _, memory = str(box.read(_GPU).decode("ascii", "ignore")).partition(" ")
-    except FormatError:
-        return None  # the task will not run at all
+def _gpu(member):
+    kind, _, memory = str(member.decode("ascii", "ignore")).partition(" ")
     return kind, int(memory) if memory.isdigit() else 0
 
 
-def live(source):
-    """Return the Live of an arguments file; None if it has none, or cannot be read."""
+def _outputs(member):
+    """Return the patterns of the output files, and the most bytes that these may have."""
+    lines = text.to_text(member).split("\n")
     try:
-        return _live(container.read(source, KIND))
-    except FormatError:
-        return None
-
-
-def _live(box):
-    period = box.facts.get("live", "").replace(_WITH_OUTPUT, "")
-    return Live(int(period), box.facts["live"].endswith(_WITH_OUTPUT)) if period.isdigit() else None
-
-
-def _network(box):
-    return box.facts.get("network") == _YES
+        return tuple(lines[1:]), int(lines[0]) or None
+    except ValueError:
+        raise FormatError("the arguments file does not say how large the output files may be")

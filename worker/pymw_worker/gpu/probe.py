@@ -54,7 +54,7 @@ def main():
         if task:
             from pymw_worker.task_process import confinement
 
-            confinement.enter(task[1:])
+            confinement.enter(task[1:], confinement.options_in(task[2]))
         watch = threading.Thread(target=_watch)  # only now: a process with threads gets no namespace
         watch.start()
         from pymw_worker.gpu import drivers

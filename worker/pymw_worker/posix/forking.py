@@ -46,7 +46,7 @@ class Forker(object):
         self._interruption = interruption
         self._loaded = loaded
 
-    def start(self, paths, folder, environment, python=None):
+    def start(self, paths, folder, environment, python=None, worker_options=None):
         """Start the process of a task and return its Tree, as environment.Starter does."""
         threading = sys.modules.get("threading")
         if python or (self._starter and threading and len(threading.enumerate()) > 1):

@@ -4,7 +4,6 @@ import os
 import sys
 
 from pymw_worker.boinc import init_data
-from pymw_worker.formats import arguments
 from pymw_worker.stay import messages, project_url
 from pymw_worker.stay.client_fields import Forbidden
 from pymw_worker.system import durable
@@ -37,7 +36,7 @@ class Invitation(object):
         self.spares = spares
 
 
-def find(slot, options):
+def find(slot, options, worker_options):
     """Return the Invitation in a slot; None if it has none.
 
     Raises EnvironmentError; and Forbidden if the job is invited, but cannot stay.
@@ -55,7 +54,7 @@ def find(slot, options):
     result = slot.resolve(options.result)
     if len(secrets) > 1 or result == slot.path(options.result):
         raise Forbidden("the client's links in the slot have been changed")
-    if arguments.gpu(slot.resolve(options.arguments)):
+    if worker_options.gpu:
         raise Forbidden("its GPU would be idle between tasks")
     spares = dict([(name, slot.resolve(name)) for name in messages.SPARES])
     if [name for name in spares if spares[name] == slot.path(name)]:  # a server of PyMW 1.3 would lose guests

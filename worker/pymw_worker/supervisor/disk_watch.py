@@ -29,14 +29,14 @@ class DiskWatch(object):
 
     Args:
         slot, files, options: the supervisor's Slot, Workspace and options.
-        arguments_path: of the job's arguments.
+        worker_options: the job's WorkerOptions.
     """
 
-    def __init__(self, slot, files, options, arguments_path):
+    def __init__(self, slot, files, options, worker_options):
         self._slot = slot
         self._files = files
         self._inputs = [name for name, _ in options.data]
-        self._arguments_path = arguments_path
+        self._worker_options = worker_options
         # Without a client a task has no limit and no other computer; a runtime limits its task itself.
         self._is_active = slot.has_client and not options.runtime
         self._measure_below = RESERVE
@@ -50,7 +50,7 @@ class DiskWatch(object):
 
     def allowance(self):
         """Return the bytes of files that the task may count on; 0 if it has no limit."""
-        return disk_use.allowance(self._arguments_path, self._slot.folder)
+        return disk_use.allowance(self._worker_options, self._slot.folder)
 
     def must_stop(self):
         """Return whether the running task is above its limit, and the disk is about to be full."""

@@ -91,12 +91,13 @@ CERTIFICATES = (
 class Starter(object):
     """Starts each task in a new Python process."""
 
-    def start(self, paths, folder, environment, python=None):
+    def start(self, paths, folder, environment, python=None, worker_options=None):
         """Start the process of a task and return its Tree.
 
         Args:
             paths: of bundle, arguments and slot.
             python: the command of its Python; None for this process's program.
+            worker_options: the job's WorkerOptions, which only a WarmStarter needs.
         """
         command = (python or [sys.executable]) + ["-c", names.START % "task_process.task", archive()]
         return process.spawn(command + paths, folder, environment)

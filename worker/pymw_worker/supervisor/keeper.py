@@ -7,7 +7,6 @@ import os
 import sys
 
 from pymw_worker import names
-from pymw_worker.formats import arguments
 from pymw_worker.posix import memory_watch
 from pymw_worker.supervisor import workspace
 from pymw_worker.supervisor.kept_folder import KeptFolder
@@ -44,16 +43,16 @@ class Keeper(object):
         self._folders = []  # the most recently used last
         self._ended_cpu = 0.0
 
-    def program_of(self, options, arguments_path):
+    def program_of(self, options, worker_options):
         """Return the program that lets a job run in a kept process; "" if the job needs a new one.
 
         A paused process would hold its graphics card. Output files are whole only when a process has ended.
         """
         if sys.version_info < _OLDEST or options.runtime:
             return ""
-        if arguments.gpu(arguments_path) or arguments.ask_for_files(arguments_path):
+        if worker_options.gpu or worker_options.outputs:
             return ""
-        return arguments.keep(arguments_path)
+        return worker_options.keep
 
     def tidy(self, needed):
         """Before any job starts: remove what unfinished jobs have left. Raises EnvironmentError.

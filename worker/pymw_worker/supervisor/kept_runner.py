@@ -6,7 +6,6 @@ from pymw_worker import names
 from pymw_worker.errors import FormatError
 from pymw_worker.formats import bundle as bundles
 from pymw_worker.formats import outcome
-from pymw_worker.formats.arguments import ask_for_network, map_of
 from pymw_worker.supervisor import kept_process, workspace
 from pymw_worker.supervisor.kept_folder import Mismatch
 from pymw_worker.supervisor.python_process import PythonProcess
@@ -65,8 +64,8 @@ class KeptRunner(PythonProcess):
         """Return the task's process; None after ending a kept one that cannot take this job."""
         folder = self._folder
         launch.variables.update(_UNBUFFERED_FORTRAN)
-        surroundings = _surroundings(launch, arguments)
-        map_name = map_of(arguments)
+        surroundings = _surroundings(launch, self._worker_options)
+        map_name = self._worker_options.map_name
         is_valid = surroundings == folder.surroundings and folder.may_serve(map_name)
         folder.last_map = map_name
         if folder.process is not None:
@@ -138,10 +137,10 @@ def _digest_of(bundle):
         return None  # the task's process reports it, and ends
 
 
-def _surroundings(launch, arguments):
+def _surroundings(launch, worker_options):
     """Return a value that is equal for the jobs whose new processes would be alike, with the same sandbox."""
     variables = dict(launch.variables)
     del variables[names.CHECKPOINT_VARIABLE]
     variables.pop(names.LAYERS_VARIABLE, None)  # Windows' form of these paths is known only after a listing
     layers = [(path, os.stat(path).st_ino) for path in launch.layers]  # one may have been unpacked again
-    return variables, launch.python, layers, ask_for_network(arguments)
+    return variables, launch.python, layers, worker_options.network

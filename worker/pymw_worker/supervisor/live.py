@@ -8,7 +8,6 @@ import binascii
 import time
 
 from pymw_worker import names, text
-from pymw_worker.formats import arguments
 from pymw_worker.system import durable
 from pymw_worker.task_api import reports
 
@@ -27,16 +26,16 @@ class Messages(object):
 
     Args:
         slot, client, clock: of the supervisor.
-        arguments_path: of the file that says which messages the program wants.
+        live: the Live that says which messages the program wants, or None.
         workspace: its state records which reports were sent.
     """
 
-    def __init__(self, slot, client, clock, arguments_path, workspace):
+    def __init__(self, slot, client, clock, live, workspace):
         self._slot = slot
         self._client = client
         self._clock = clock
         self._workspace = workspace
-        self._live = arguments.live(arguments_path)
+        self._live = live
         self._fraction = 0.0
         self._printed = None
         self._next = clock.now() + self._pause()

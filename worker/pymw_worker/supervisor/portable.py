@@ -4,8 +4,6 @@ Libraries choose their code by the processor, and FMA is enough to change the la
 and BLAS. These variables make them use slower code that every processor of the architecture supports.
 """
 
-from pymw_worker.errors import FormatError
-from pymw_worker.formats import arguments, outcome
 from pymw_worker.system import platforms
 
 # Libraries ignore unknown names in their lists.
@@ -17,14 +15,6 @@ _VARIABLES = {
 # The oldest processors for which OpenBLAS has special code.
 _ARM, _X86 = "ARMV8", "Prescott"
 _KERNELS = {"x86_64": _X86, "amd64": _X86, "i686": _X86, "x86": _X86, "aarch64": _ARM, "arm64": _ARM}
-
-
-def is_wanted(arguments_path):
-    """Return whether an arguments file asks for portable results."""
-    try:
-        return arguments.agreement(arguments_path) == outcome.PORTABLE
-    except FormatError:
-        return False  # the task's process reports what is wrong
 
 
 def variables(thread_variables):

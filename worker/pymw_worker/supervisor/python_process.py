@@ -7,8 +7,15 @@ from pymw_worker import names
 from pymw_worker.boinc import exit_codes, init_data
 from pymw_worker.errors import Unloadable
 from pymw_worker.formats import outcome
-from pymw_worker.formats.arguments import ask_for_network, ask_for_shared_disk, gpu
+from pymw_worker.formats.arguments import Treatment
 from pymw_worker.supervisor import decoys, environment, portable, recorder, workspace
+
+# The supervisor and task_process/ act on some of these for every runner.
+TREATMENT = Treatment(
+    implements="network agreement live outputs most most_returned timeout gpu keep map_name wish".split(),
+    refuses={},
+    ignores={"run": "it is only a name, which the check of signatures compares"},
+)
 
 
 class Launch(object):
@@ -17,6 +24,7 @@ class Launch(object):
     Args:
         start: a function like Starter.start.
         variables: its environment variables.
+        worker_options: its job's WorkerOptions.
 
     Attributes:
         python: the command of its Python; None for this process's program.
@@ -24,9 +32,10 @@ class Launch(object):
         may_fork: whether it may be a fork.
     """
 
-    def __init__(self, start, variables):
+    def __init__(self, start, variables, worker_options):
         self.start = start
         self.variables = variables
+        self._worker_options = worker_options
         self.python = None
         self.layers = []
         self.may_fork = True
@@ -38,7 +47,7 @@ class Launch(object):
             bundle, arguments, readable: the paths of its inputs.
         """
         paths = [bundle, arguments, files.folder] + readable + self.layers
-        return self.start(paths, files.task_folder, self.variables, self.python)
+        return self.start(paths, files.task_folder, self.variables, self.python, self._worker_options)
 
 
 class PythonProcess(object):
@@ -46,6 +55,7 @@ class PythonProcess(object):
 
     Args:
         options: of the command line.
+        worker_options: the job's WorkerOptions.
         slot, files, client: the supervisor's Slot, Workspace and client.
         start: starts the task's process, as Starter.start does.
         layers: the JobLayers.
@@ -54,8 +64,9 @@ class PythonProcess(object):
         grace: seconds in which the task may end by itself.
     """
 
-    def __init__(self, options, slot, files, client, start, layers):
+    def __init__(self, options, worker_options, slot, files, client, start, layers):
         self._options = options
+        self._worker_options = worker_options
         self._slot = slot
         self._files = files
         self._client = client
@@ -66,8 +77,11 @@ class PythonProcess(object):
         self.grace = client.grace
 
     def refusal(self, arguments):
-        """Return an Unloadable if a trusted task asks for the shared disk in vain; otherwise None."""
-        if ask_for_shared_disk(arguments):
+        """Return an Unloadable if a trusted task has an option that it cannot get here; otherwise None."""
+        reason = TREATMENT.refusal(self._worker_options)
+        if reason:
+            return Unloadable(reason)
+        if self._worker_options.wish:
             from pymw_worker.supervisor import shared_disk
 
             try:
@@ -86,9 +100,10 @@ class PythonProcess(object):
         Args:
             bundle, arguments, scratch: paths.
         """
-        launch = Launch(self._start, self._variables(bundle, arguments, scratch))
+        launch = Launch(self._start, self._variables(bundle, scratch), self._worker_options)
         if self._shared:
-            launch = Launch(environment.Starter().start, self._shared.variables(launch.variables))
+            launch.start = environment.Starter().start
+            launch.variables = self._shared.variables(launch.variables)
             launch.python, launch.may_fork = self._shared.command(), False
             return self._start_task(launch, bundle, arguments)
         variables, layers = launch.variables, self._layers.chosen
@@ -102,7 +117,7 @@ class PythonProcess(object):
         if self._options.path and not self._slot.has_client:  # a server writes the command line
             variables["PYTHONPATH"] = self._options.path
             launch.python = launch.python or [sys.executable]  # a fork would not read that variable
-        if portable.is_wanted(arguments):
+        if self._worker_options.agreement == outcome.PORTABLE:
             variables.update(portable.variables(environment.THREAD_VARIABLES))
             launch.start, launch.may_fork = environment.Starter().start, False
         return self._start_task(launch, bundle, arguments)
@@ -114,7 +129,7 @@ class PythonProcess(object):
         self._files.copy_settings()
         return launch.begin(bundle, arguments, self._files, [path for _, path in data])
 
-    def _variables(self, bundle, arguments, scratch):
+    def _variables(self, bundle, scratch):
         processors = self._client.processors
         if processors is not None:
             processors = self._options.nthreads or processors
@@ -124,11 +139,11 @@ class PythonProcess(object):
         variables[names.CHECKPOINT_VARIABLE] = os.path.basename(self._files.checkpoint)
         if self._slot.has_client:
             variables.update(decoys.variables(self._slot, bundle, self._options))
-        if ask_for_network(arguments):
+        if self._worker_options.network:
             variables.update(environment.proxies(os.environ))
         for name in (names.CARD_VARIABLE, names.LAYERS_VARIABLE):  # of a task that has started this worker
             variables.pop(name, None)
-        if gpu(arguments):
+        if self._worker_options.gpu:
             variables.update(self._card_variables())
         return variables
 

@@ -32,13 +32,14 @@ from pymw_worker import names, outputs
 from pymw_worker.boinc import client as clients
 from pymw_worker.boinc import exit_codes
 from pymw_worker.errors import Unloadable
-from pymw_worker.formats import arguments, outcome, parts
+from pymw_worker.formats import outcome, parts
 from pymw_worker.posix import memory_watch
 from pymw_worker.posix.leftovers import Leftovers
 from pymw_worker.supervisor import (
     decoys,
     deliver,
     job_layers,
+    job_options,
     journal_reader,
     kills,
     live,
@@ -97,6 +98,7 @@ class Supervisor(object):
         python: the EmbeddedPython that runs this process, None if the Python is the computer's own.
         stay: a function that returns the job's Stay; None if the job must not stay.
         keeper: the Keeper of a worker that runs several jobs, or None.
+        worker_options: from job_options.read, if the caller has them already.
 
     Attributes:
         checkpoints: how many of the task's it has noticed.
@@ -104,7 +106,17 @@ class Supervisor(object):
     """
 
     def __init__(
-        self, slot, client, clock, options, interruption, start, python=None, stay=None, keeper=None
+        self,
+        slot,
+        client,
+        clock,
+        options,
+        interruption,
+        start,
+        python=None,
+        stay=None,
+        keeper=None,
+        worker_options=None,
     ):
         self._slot = slot
         self._client = client
@@ -116,20 +128,21 @@ class Supervisor(object):
         self._next_measurement = 0.0
         self._bundle = slot.resolve(options.bundle)
         self._arguments = slot.resolve(options.arguments)
+        self._worker_options = worker_options or job_options.read(self._arguments)
         # Resolved now, because the task can delete the client's links.
         self._result = slot.resolve(options.result)
         self._log = slot.resolve(options.log)
         self._files = slot.resolve(options.files)
         self._is_sealed = bool(options.trust) and slot.has_client and can_be_sealed(slot.folder)
         self._keeper = keeper
-        program = keeper and keeper.program_of(options, self._arguments)
+        program = keeper and keeper.program_of(options, self._worker_options)
         kept_in = keeper.slot.folder if program else None
         self._workspace = workspace.Workspace(
             slot, self._bundle, self._arguments, self._is_sealed, bool(options.runtime), kept_in
         )
         self._layers = job_layers.JobLayers(slot, options, self._is_sealed)
         self._runner = self._make_runner(start, program)
-        self._disk = DiskWatch(slot, self._workspace, options, self._arguments)
+        self._disk = DiskWatch(slot, self._workspace, options, self._worker_options)
         self._crashes = Crashes(self._workspace)
         self._tree = None
         self._is_paused = False  # whether the task's process waits for a later job
@@ -149,7 +162,7 @@ class Supervisor(object):
 
     def _make_runner(self, start, program):
         """Return the part of the supervisor that depends on the kind of the task's process."""
-        common = self._options, self._slot, self._workspace, self._client
+        common = self._options, self._worker_options, self._slot, self._workspace, self._client
         if self._options.runtime:
             from pymw_worker.supervisor import wasi_process  # only now: it imports pickle, which is slow
 
@@ -233,7 +246,7 @@ class Supervisor(object):
             return self._finish(deliver.RunFacts("in an earlier run", self._workspace.state))
         refusal = lost_inputs.refusal(self._slot, self._options)
         refusal = refusal or trust.refusal(self._slot, self._options, self._bundle, self._arguments)
-        refusal = refusal or trust.network_refusal(self._slot, self._arguments)
+        refusal = refusal or trust.network_refusal(self._slot, self._worker_options)
         refusal = refusal or self._runner.refusal(self._arguments)
         refusal = refusal or self._layers.refusal(self._bundle)
         if refusal:
@@ -430,7 +443,7 @@ class Supervisor(object):
         self._checkpoint = self._checkpoint_mark()
         self._fraction = 0.0
         self._stopwatch = Stopwatch(self._clock, max(self._client.previous_elapsed, state.elapsed))
-        self._limit = arguments.timeout(self._arguments)
+        self._limit = self._worker_options.timeout
         # Seconds of runs that left no checkpoint, which the client still counts.
         self._lost = self._stopwatch.seconds() - state.elapsed
 
@@ -457,12 +470,12 @@ class Supervisor(object):
             self._limit = None
         self._stdout, self._stderr = self._runner.captures(self._tree)
         self._messages = live.Messages(
-            self._slot, self._client, self._clock, self._arguments, self._workspace
+            self._slot, self._client, self._clock, self._worker_options.live, self._workspace
         )
         self._stopwatch.start()
         self._next_report = self._clock.now() + REPORT_PERIOD
         self._pause = 0.0
-        self._has_card = bool(arguments.gpu(self._arguments)) and not self._layers.is_unpacking
+        self._has_card = bool(self._worker_options.gpu) and not self._layers.is_unpacking
         if self._first_call is not None:
             self._open_journal()
 
@@ -672,7 +685,7 @@ class Supervisor(object):
         if (
             self._options.retry
             and self._slot.has_client
-            and not arguments.ask_for_shared_disk(self._arguments)
+            and not self._worker_options.wish
             and not self._has_program_s_environment(status)
             and deliver.note_unfit_python(self._slot, self._workspace, status, facts, self._options.mark)
         ):
@@ -753,7 +766,7 @@ class Supervisor(object):
         facts.packages = self._packages()
         facts.series = self.journal.series if self.journal else ""
         facts.is_guest = getattr(self._client, "is_guest", False)
-        sends_files = arguments.ask_for_files(self._arguments)
+        sends_files = bool(self._worker_options.outputs)
         delivered = deliver.deliver(self._workspace, self._result, self._log, self._files, facts, sends_files)
         self._has_delivered = True
         code = self._runner.exit_code(delivered)
@@ -789,6 +802,6 @@ class Supervisor(object):
         except EnvironmentError:
             return state.cpu
         paths = {names.RESULT: self._result, names.LOG: self._log}
-        if arguments.ask_for_files(self._arguments):
+        if self._worker_options.outputs:
             paths[names.FILES] = self._files
         return self._stay().run(paths, state)

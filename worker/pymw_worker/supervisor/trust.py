@@ -120,9 +120,9 @@ def refusal(slot, options, bundle_path, arguments_path):
     return None
 
 
-def network_refusal(slot, arguments_path):
+def network_refusal(slot, worker_options):
     """Return None, or an Unloadable if the task asks for the network but this app version forbids it."""
-    if not slot.has_client or permissions.NETWORK or not arguments.ask_for_network(arguments_path):
+    if not slot.has_client or permissions.NETWORK or not worker_options.network:
         return None
     return Unloadable(
         "the task was submitted with network=True, but this application gives tasks no network: "

@@ -11,7 +11,7 @@ import sys
 
 from pymw_worker import names
 from pymw_worker.errors import FormatError
-from pymw_worker.formats import arguments, bundle, outcome
+from pymw_worker.formats import bundle, outcome
 from pymw_worker.supervisor import environment
 from pymw_worker.supervisor.supervise import POLL_PERIOD
 from pymw_worker.system.clock import Clock
@@ -76,11 +76,11 @@ class WarmStarter(object):
         self._key = self._warm = self._last_fork = None
         self._ended_cpu = 0.0
 
-    def start(self, paths, folder, variables, python=None):
+    def start(self, paths, folder, variables, python, worker_options):
         """Start the process of a task and return its Tree, as environment.Starter does."""
         if self._last_fork is not None and self._last_fork.status == outcome.NEEDS_NEW_PROCESS:
             self._give_up()
-        key = self._key_of(paths, variables, python)
+        key = self._key_of(paths, variables, python, worker_options)
         if key != self._key or not self._may_read(paths[0]):
             self.close()
             self._key = key
@@ -115,10 +115,10 @@ class WarmStarter(object):
         self.close()
         self._key = key
 
-    def _key_of(self, paths, variables, python):
+    def _key_of(self, paths, variables, python, worker_options):
         """Return a value that is equal for tasks that may share a warm process; None if there can be none."""
-        bundle_path, arguments_path, slot = paths[:3]
-        if arguments.ask_for_network(arguments_path):
+        bundle_path, _, slot = paths[:3]
+        if worker_options.network:
             return None  # a fork may have to run again in a new process, which would repeat its effects
         try:
             code = _code_of(bundle.read(bundle_path))

@@ -7,14 +7,33 @@ of the computer. The program can save the task's whole state to a file, a snapsh
 """
 
 import os
+import sys
 
 from pymw_worker import checkpoint, names, text
 from pymw_worker.boinc import exit_codes, init_data
 from pymw_worker.checkpoint import COST, PERIOD
 from pymw_worker.errors import Unloadable
 from pymw_worker.formats import outcome
+from pymw_worker.formats.arguments import Treatment
 from pymw_worker.supervisor import environment, process, workspace
 from pymw_worker.system import durable
+
+# The supervisor and task_process/ act on these as for a Python process, but this runner has its own variables
+# and sandbox. Options in the master refuses the same options when they are given, with a remedy.
+TREATMENT = Treatment(
+    implements="agreement live outputs most_returned timeout".split(),
+    refuses={
+        "network": "tasks in the wasi runtime have no network",
+        "gpu": "tasks in the wasi runtime have no GPU",
+        "wish": "tasks in the wasi runtime see no shared disk",
+    },
+    ignores={
+        "run": "it is only a name, which the check of signatures compares",
+        "most": "the runtime limits a task's files itself, by the client's bound",
+        "keep": "it only permits a kept process, and a snapshot holds one job",
+        "map_name": "it only chooses a kept process",
+    },
+)
 
 TIMEOUT = 40.0  # seconds for a last snapshot; clients wait for 60
 
@@ -58,6 +77,7 @@ class WasiProcess(object):
 
     Args:
         options: of the command line. They name the program, whose folder also has Python's library.
+        worker_options: the job's WorkerOptions.
         slot, files, client, clock: the supervisor's Slot, Workspace, client and Clock.
 
     Attributes:
@@ -66,8 +86,9 @@ class WasiProcess(object):
 
     grace = 0.0
 
-    def __init__(self, options, slot, files, client, clock):
+    def __init__(self, options, worker_options, slot, files, client, clock):
         self._options = options
+        self._worker_options = worker_options
         self._program = os.path.abspath(options.runtime)
         self._slot = slot
         self._files = files
@@ -80,7 +101,9 @@ class WasiProcess(object):
         self._disk = init_data.known(slot.folder).integer("rsc_disk_bound")
 
     def refusal(self, arguments):
-        """Return None: no task can leave the runtime, whatever it asks for."""
+        """Return an Unloadable if the task has an option that the runtime refuses; otherwise None."""
+        reason = TREATMENT.refusal(self._worker_options)
+        return Unloadable(reason) if reason else None
 
     def prepare(self):
         """Put the input files into the folders of a new task. Raises EnvironmentError.
@@ -104,7 +127,11 @@ class WasiProcess(object):
             scratch: not used, as the temporary files belong to the snapshot.
         """
         inputs = [("worker.zip", environment.archive()), ("bundle", bundle), ("arguments", arguments)]
-        command = [self._program, "--library", os.path.join(os.path.dirname(self._program), "library.zip")]
+        command = [self._program]
+        # A page must know the time limit: this worker gets no turn until the task reaches a safe point.
+        if sys.platform == "wasi" and self._worker_options.timeout is not None:
+            command += ["--timeout", repr(self._worker_options.timeout)]
+        command += ["--library", os.path.join(os.path.dirname(self._program), "library.zip")]
         for name, path in inputs:
             command += ["--read", "%s=%s" % (name, os.path.realpath(path))]
         for name, path in ((_TASK, self._files.task_folder), (_OUTBOX, self._files.outbox)):

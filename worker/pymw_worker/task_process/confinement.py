@@ -6,6 +6,7 @@ import sys
 
 from pymw_worker import names
 from pymw_worker.boinc import init_data
+from pymw_worker.errors import FormatError
 from pymw_worker.formats import arguments
 from pymw_worker.system import durable
 from pymw_worker.task_process import file_limit, in_wasi
@@ -35,13 +36,22 @@ if sys.platform == "darwin":
 _offline = []
 
 
-def enter(paths):
+def options_in(arguments_path):
+    """Return the WorkerOptions of an arguments file; None if it is unusable, which task.py reports later."""
+    try:
+        return arguments.read_options(arguments_path)
+    except FormatError:
+        return None
+
+
+def enter(paths, worker_options):
     """Confine this process, and let it import the task's packages.
 
     Args:
         paths: from BUNDLE on, as in task.py.
+        worker_options: from `options_in`.
     """
-    if apply(paths[2], paths[1], paths[:2] + paths[3:]):
+    if apply(paths[2], worker_options or arguments.WorkerOptions(), paths[:2] + paths[3:]):
         note_offline()
     use_own_packages()
     if names.LAYERS_VARIABLE in os.environ:
@@ -60,7 +70,7 @@ def use_own_packages():
         sys.path[1:] = [path for path in sys.path[1:] if os.path.join(path, "").startswith(own)]
 
 
-def apply(slot, arguments_path, readable):
+def apply(slot, worker_options, readable):
     """Confine this process and its future children; return whether that has disabled their network.
 
     It writes no core files, which would contain the task's whole memory. Under a client, other users cannot
@@ -84,8 +94,7 @@ def apply(slot, arguments_path, readable):
         return False
     data = init_data.known(slot)  # it may be unreadable: the server writes parts of it
     os.umask(_UMASK_OF_MACOS if sys.platform == "darwin" else _UMASK)
-    network, gpu = arguments.ask_for_network(arguments_path), bool(arguments.gpu(arguments_path))
-    protection = _enter_sandbox(slot, readable, network, gpu)
+    protection = _enter_sandbox(slot, readable, worker_options.network, bool(worker_options.gpu))
     disk = data.integer("rsc_disk_bound")
     if disk > 0 and _limit("RLIMIT_FSIZE", disk) == disk:
         file_limit.watch(disk)

@@ -11,19 +11,18 @@ import os
 
 from pymw_worker import names
 from pymw_worker.boinc import init_data
-from pymw_worker.formats import arguments
 from pymw_worker.system import disk_space, durable
 from pymw_worker.system.disk_space import ALMOST_NOTHING
 
 _of_job = []  # the DiskUse of the job that this process runs
 
 
-def allowance(arguments_path, slot):
+def allowance(worker_options, slot):
     """Return the bytes of files that a task may count on; 0 if it has no limit.
 
     The client's bound is far larger than the task's own limit, but older masters do not state that.
     """
-    return arguments.disk(arguments_path) or init_data.known(slot).integer("rsc_disk_bound")
+    return worker_options.most or init_data.known(slot).integer("rsc_disk_bound")
 
 
 def held(folder, slot):
@@ -35,13 +34,14 @@ class DiskUse(object):
     """Counts what a job's task writes, from now on.
 
     Args:
-        arguments_path, slot, folder: absolute paths; the last is the task's folder.
+        worker_options: the job's WorkerOptions.
+        slot, folder: absolute paths; the last is the task's folder.
     """
 
-    def __init__(self, arguments_path, slot, folder):
+    def __init__(self, worker_options, slot, folder):
         self._slot = slot
         self._folder = folder
-        self._allowance = allowance(arguments_path, slot)
+        self._allowance = allowance(worker_options, slot)
         self._written_before = _written_by_process()
 
     def note_if_full(self, errors):
@@ -88,10 +88,10 @@ class DiskUse(object):
             pass  # the disk is still full, so the supervisor can see the task's files itself
 
 
-def begin_job(arguments_path, slot, folder):
+def begin_job(worker_options, slot, folder):
     """Start the DiskUse of this process's next job, if that has a client. Call it before the task's code."""
     if os.path.exists(os.path.join(slot, init_data.NAME)):
-        _of_job[:] = [DiskUse(arguments_path, slot, folder)]
+        _of_job[:] = [DiskUse(worker_options, slot, folder)]
 
 
 def note_if_full(errors):

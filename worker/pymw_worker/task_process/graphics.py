@@ -16,7 +16,7 @@ def find(kind, memory, paths):
     children.
 
     Args:
-        kind, memory: as in arguments.gpu.
+        kind, memory: as in WorkerOptions.gpu.
         paths: the arguments of the task's process.
     """
     if os.environ.get(names.STARTER_VARIABLE):  # for the probe, and for the task's own children

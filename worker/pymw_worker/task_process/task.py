@@ -42,13 +42,14 @@ def main(preloaded=()):
     preloaded: names of modules that a newly started process would not have loaded yet.
     """
     os.environ[names.SLOT_VARIABLE] = sys.argv[3]
-    card, gpu = None, arguments.gpu(sys.argv[2])
-    if gpu:
+    card, worker_options = None, confinement.options_in(sys.argv[2])
+    if worker_options and worker_options.gpu:
         from pymw_worker.task_process import graphics
 
-        card = graphics.find(gpu[0], gpu[1], sys.argv[1:])
-    enter(sys.argv[1:])
-    leaving.end(run(preloaded, card))
+        kind, memory = worker_options.gpu
+        card = graphics.find(kind, memory, sys.argv[1:])
+    enter(sys.argv[1:], worker_options)
+    leaving.end(run(preloaded, card, worker_options=worker_options))
 
 
 def import_common():
@@ -60,20 +61,21 @@ def import_common():
             pass
 
 
-def enter(paths):
-    """Limit this process to what a task with these paths, from BUNDLE on, may use."""
-    confinement.enter(paths)
+def enter(paths, worker_options):
+    """Limit this process to what a task may use. The arguments are those of confinement.enter."""
+    confinement.enter(paths, worker_options)
     if names.PROCESSORS_VARIABLE in os.environ:
         confinement.limit_processors(int(os.environ[names.PROCESSORS_VARIABLE]))
 
 
-def run(preloaded, card=None, after_job=None):
+def run(preloaded, card=None, after_job=None, worker_options=None):
     """Run the task after `enter`, and those of later jobs if the process is kept; return its exit status.
 
     Args:
         preloaded: as in `main`.
         card: from graphics.find.
         after_job: a function to call when a job's outcome is written.
+        worker_options: those of the first job, if this process has read them.
     """
     bundle_path, arguments_path, slot = sys.argv[1:4]
     refusal = self_check.run(slot)
@@ -97,7 +99,7 @@ def run(preloaded, card=None, after_job=None):
     folder, load = os.getcwd(), load_first
     while True:
         findings.begin_job(slot)
-        status = _write_outcome(slot, _run, load, bundle_path, arguments_path, slot, folder)
+        status = _write_outcome(slot, _run, load, bundle_path, arguments_path, slot, folder, worker_options)
         if after_job is not None:
             after_job()
         job = status == 0 and kept is not None and kept.next_job()
@@ -106,6 +108,7 @@ def run(preloaded, card=None, after_job=None):
         from pymw_worker.task_process import function
 
         bundle_path, arguments_path, load = job.bundle, job.arguments, function.load_next
+        worker_options = None
 
 
 def _write_outcome(slot, produce, *values):
@@ -136,21 +139,21 @@ def _load_first(paths, slot, preloaded, card):
     return loaded
 
 
-def _run(load, bundle_path, arguments_path, slot, folder):
+def _run(load, bundle_path, arguments_path, slot, folder, worker_options):
     """Run one job's task; return keyword arguments for outcome.write.
 
     Args:
         load: a function like function.load_next.
+        worker_options: the job's WorkerOptions; None if they have not been read.
     """
     from pymw_worker.task_api import reports
 
     try:
         # First, because a function that is loaded counts each file outside its slot as one that it lacks.
-        disk_use.begin_job(arguments_path, slot, folder)
-        agreement, live = arguments.agreement(arguments_path), arguments.live(arguments_path)
-        patterns, most = arguments.outputs(arguments_path)
+        worker_options = worker_options or arguments.read_options(arguments_path)
+        disk_use.begin_job(worker_options, slot, folder)
         called, args, kwargs = load(bundle_path, arguments_path, folder)
-        reports.begin(live and slot)
+        reports.begin(worker_options.live and slot)
     except MemoryError:
         return _out_of_memory(slot)
     except FormatError:
@@ -163,6 +166,7 @@ def _run(load, bundle_path, arguments_path, slot, folder):
         if hasattr(places, "report_failed_loading"):
             places.report_failed_loading()
         return _unloadable(error)
+    agreement, patterns = worker_options.agreement, list(worker_options.outputs)
     if not patterns:
         return dict(_called(slot, folder, called, args, kwargs), agreement=agreement)
     from pymw_worker import outputs
@@ -175,7 +179,7 @@ def _run(load, bundle_path, arguments_path, slot, folder):
             program_end.finish(folder, patterns)
     except MemoryError:
         return _out_of_memory(slot)
-    return outputs.packed(result, slot, folder, bundle_path, patterns, most)
+    return outputs.packed(result, slot, folder, bundle_path, patterns, worker_options.most_returned)
 
 
 def _called(slot, folder, called, args, kwargs):

@@ -34,7 +34,7 @@ from pymw_worker.formats import bundle, outcome
 from pymw_worker.posix import descriptors
 from pymw_worker.system import durable
 from pymw_worker.system.clock import Deadline
-from pymw_worker.task_process import leaving, task
+from pymw_worker.task_process import confinement, leaving, task
 
 LIBRARIES = names.WARM_LIBRARIES
 # The worker's modules that a bundle imports. A program of another release first replaces some modules that
@@ -75,7 +75,7 @@ def main():
 
     requests = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET, 0, os.dup(0))
     own_names = set([path.split("/")[0].split(".")[0] for path in bundle.read(sys.argv[1]).modules()])
-    task.enter(sys.argv[1:])
+    task.enter(sys.argv[1:], confinement.options_in(sys.argv[2]))
     sandbox = None  # its description; a resident worker's tasks have none
     if names.DECOYS_VARIABLE in os.environ:
         sandbox = durable.read_bytes(os.path.join(sys.argv[3], names.SANDBOX))

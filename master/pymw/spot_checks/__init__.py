@@ -7,6 +7,7 @@ objects, and so finds state that tasks lack. A library's hidden state therefore 
 checker.py       the thread that checks, and how it ends with its master; start reading here
 sampling.py      which values are repeated, and what is kept of them
 first_calls.py   which calls get a fork
+treatments.py    which options of a task each kind of check implements, refuses or ignores
 judge.py         whose fault a difference is
 verdicts.py      when a value agrees, differs, or is partly compared
 comparable.py    prepares a value for that comparison

@@ -22,7 +22,7 @@ from pymw.interfaces.base import Task
 from pymw.programs.bundles.several_calls import SeveralCalls
 from pymw.programs.command import Command
 from pymw.programs.user_function import PackedCall
-from pymw.spot_checks import process, reasons, repeating, sampling
+from pymw.spot_checks import process, reasons, repeating, sampling, treatments
 from pymw.spot_checks.reasons import UncheckedError
 from pymw.spot_checks.sampling import Function, Sample
 from pymw.system import interrupts
@@ -199,7 +199,7 @@ def _first_call(task: Task, form: str, args: tuple[Any, ...], kwargs: dict[str, 
     called = task.work.function
     if isinstance(called, Command) or task.options.portable:
         raise UncheckedError(reasons.STATELESS)
-    if reason := sampling.why_not_repeated(task):
+    if reason := treatments.refusal(treatments.FORK, task.options):
         raise UncheckedError(reason)
     if isinstance(called, SeveralCalls):
         first_args = _own_arguments(task, args[0][0])

@@ -1,6 +1,9 @@
 """Why a value stays unchecked. Each reason is a clause for the summary."""
 
 NO_SANDBOX = "this computer has no sandbox that would protect your files"
+GPU = "it uses a GPU"
+WASI = "it runs in the wasi runtime"
+EFFECTS = "its calls may have effects"
 STOPPED = "no check has finished"
 WRITES = "it writes files"
 LOCKS = "it locks a file"

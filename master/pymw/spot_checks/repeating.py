@@ -120,7 +120,7 @@ class Repeater:
         bundle, of_call = slot / "bundle", slot / names.ARGUMENTS
         digest = code.unbound().write(bundle)
         wish = Wish(**place._asdict(), calls=[""], data=[], is_in_place=sample.is_in_place)
-        options = arguments.WorkerOptions(wish=wish)
+        options = sample.options.for_worker(wish=wish)
         of_call.write_bytes(arguments.write(digest, "check", blob_files.completed(code, call), options))
         return Request(str(bundle), str(of_call), place.directory, sample.form, sample.is_in_place)
 

@@ -32,6 +32,7 @@ from pymw.programs.command import Command
 from pymw.programs.graph.program import without_partials
 from pymw.programs.large_data import blobs
 from pymw.programs.user_function import UserFunction, shown_name
+from pymw.spot_checks import treatments
 from pymw.spot_checks.process import BATCH, CHUNK, SCRIPT, SINGLE
 from pymw.system import current_folder
 from pymw.tasks import log_facts, shared_disk
@@ -138,15 +139,6 @@ def _time_limit(task: Task, end: Ending) -> float:
     return min(max(limits), _LONGEST_LIMIT)
 
 
-def why_not_repeated(task: Task) -> str:
-    """Return why a task's options rule out a check; "" if they don't."""
-    if task.options.gpu:
-        return "it uses a GPU"
-    if task.options.runtime:  # it is packed for another Python, which has its own rounding and clock
-        return "it runs in the wasi runtime"
-    return "its calls may have effects" if task.options.has_effects else ""
-
-
 def _identified(work: UserFunction) -> tuple[Function, str]:
     """Return the function that a task calls, and the task's form."""
     called: Any = work.function
@@ -241,7 +233,7 @@ class Sampler:
             return None
         self.returned[source] += count
         self._credit += self._share * count
-        if reason := why_not_repeated(task):
+        if reason := treatments.refusal(treatments.REPETITION, task.options):
             self.reasons[function] = reason
             return None
         if function in self._given_up:

@@ -30,9 +30,10 @@ def test_a_job_that_cannot_stay_says_why(carrier, removed, reason):
 
 
 def test_a_job_with_an_unreadable_file_does_not_stay(carrier, monkeypatch, capsys):
-    def refuse(slot, options):
+    def refuse(slot, options, worker_options):
         raise OSError(errno.EACCES, "in use")
 
     monkeypatch.setattr(invitation, "find", refuse)
-    assert worker._stay(Slot(str(carrier.slot)), None, None, worker.parse([]), None, None) == (None, None)
+    stay = worker._stay(Slot(str(carrier.slot)), None, None, worker.parse([]), None, None, None)
+    assert stay == (None, None)
     assert "in use" in capsys.readouterr().err

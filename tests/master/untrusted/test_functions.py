@@ -266,6 +266,59 @@ def test_a_pickle_cannot_use_a_function_and_then_remove_it(tmp_path, cls):
     assert not (tmp_path / "thesis").exists()
 
 
+class Saver(Model):
+    __call__ = Model.save
+
+
+@pytest.mark.parametrize(
+    "name", [name for name in [*MISPLACED, *FORGED] if re.search("exception|a key", name)]
+)
+def test_an_unlisted_callable_object_may_not_be_part_of_an_exception_or_a_key(tmp_path, name):
+    saver = Saver(tmp_path / "thesis")
+    data = values.dumps(MISPLACED[name](saver)) if name in MISPLACED else pickle.dumps(FORGED[name](saver))
+    (tmp_path / "thesis").unlink(missing_ok=True)  # the worker has asked an exception for its text
+    with pytest.raises(UntrustedResult, match=r"could make it run; .*allow=\[Saver\].*__call__") as refused:
+        read_untrusted(data, [Label, RenderLabel])
+    with contextlib.suppress(Exception):
+        str(refused.value.raised)
+    assert not (tmp_path / "thesis").exists()
+    read_untrusted(data, [Label, RenderLabel, Saver])
+
+
+def test_a_key_cannot_get_a_callable_object_after_it_has_been_checked(tmp_path):
+    def part(value):
+        return pickle.dumps(value, 3)[2:-1]
+
+    key = part(RenderLabel) + b")\x81q\xf0"
+    fill = b"}Vtemplate\n" + part(SimpleNamespace(render=Saver(tmp_path / "thesis"))) + b"sb"
+    with pytest.raises(UntrustedResult, match="Saver in a key"):
+        read_untrusted(b"}" + key + b"Nsh\xf0" + fill + b"Ns.", [RenderLabel])
+    assert not (tmp_path / "thesis").exists()
+
+
+@pytest.mark.parametrize(("empty", "add"), [(b"]", b"e"), (b"\x8f", b"\x90")], ids=["list", "set"])
+def test_a_container_in_a_key_cannot_get_a_callable_object_later(empty, add):
+    key = pickle.dumps(Label, 3)[2:-1] + b")\x81}Vparts\n" + empty + b"q\xf0sb"
+    saver = pickle.dumps(Saver(""), 3)[2:-1]
+    with pytest.raises(UntrustedResult, match="Saver in a key"):
+        read_untrusted(b"}" + key + b"Nsh\xf0(" + saver + add + b"0.", [Label])
+
+
+def test_a_callable_object_may_not_come_before_its_exception_either():
+    saver = Saver("")
+    with pytest.raises(UntrustedResult, match="Saver in an exception"):
+        read_untrusted(pickle.dumps([saver, ValueError(saver)]))
+
+
+def test_a_callable_object_that_is_data_needs_no_entry():
+    value = [{Saver(""): SimpleNamespace(fit=Saver(""))}, ValueError(np.polynomial.Legendre([1])), Label()]
+    ((key, fitted),) = read_untrusted(values.dumps(value), [Label])[0].items()
+    assert type(key) is type(fitted.fit) is Saver
+    assert len(read_untrusted(pickle.dumps([Saver(""), {Label()}], 3), [Label])[1]) == 1
+    with pytest.raises(UntrustedResult, match=r"allow=\[Handle\]"):
+        read_untrusted(values.dumps([Saver(""), Handle()]))
+
+
 def test_a_description_that_trusts_its_arguments_calls_no_unlisted_function(tmp_path, monkeypatch):
     monkeypatch.setitem(python.CALLS, "textwrap.dedent", lambda text: text.strip().lower())
     argument = pickle.dumps((SimpleNamespace(strip=Model(tmp_path / "thesis").save),), 3)[2:-1]

@@ -301,10 +301,13 @@ class BasicOpcodes:
 
     def add_items(self, position: int) -> int:
         items = self._items()
-        if not isinstance(self._stack[-1], set):
-            raise refusal(f"{type(self._stack[-1]).__name__}.update")
-        self._hashing.fill_set(self._stack[-1], items)
+        self._add(self._stack[-1], items)
         return position
+
+    def _add(self, target: Any, items: list[Any]) -> None:
+        if not isinstance(target, set):
+            raise refusal(f"{type(target).__name__}.update")
+        self._hashing.fill_set(target, items)
 
     # The memo.
 

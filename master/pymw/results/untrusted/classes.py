@@ -156,6 +156,13 @@ class Classes:
         is_of_class = any(cls is function.definer for cls in self._classes.values())
         return is_of_class or function.library in self._libraries
 
+    def is_unlisted_callable(self, cls: type) -> bool:
+        """Return whether a call of an instance runs code for which neither user nor description vouches."""
+        own = program_classes.definer(cls, "__call__")
+        if own is None or libraries.is_data(own) or libraries.is_kind_of_data(cls):
+            return False
+        return cls not in self._classes.values() and not issubclass(cls, enum.Enum)
+
     def check_key(self, cls: type) -> bool:
         """Raise UntrustedResult unless instances may be hashed and compared.
 

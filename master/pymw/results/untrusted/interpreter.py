@@ -24,7 +24,13 @@ from pymw.results.untrusted.limits import Budget, Limits, size_of
 from pymw.results.untrusted.nesting import check_depth, contents_with, own_contents
 from pymw.results.untrusted.numpy_values import Arrays
 from pymw.results.untrusted.placeholders import Arguments, Key, Name, Placeholder, Unfinished, refusal
-from pymw.results.untrusted.program_classes import definer, made_by_calls, new_named_tuple, static
+from pymw.results.untrusted.program_classes import (
+    definer,
+    hashes_itself,
+    made_by_calls,
+    new_named_tuple,
+    static,
+)
 
 _NEWOBJ = ("copyreg", "__newobj__")
 _RECONSTRUCTOR = ("copyreg", "_reconstructor")
@@ -49,7 +55,32 @@ _CLASS, _FIELD = 100_000, 200  # a new class, and each character of its fields: 
 
 
 class NeedsRehearsal(Exception):
-    """Raised for a function that `allow=` covers, but does not list (rehearsal.py)."""
+    """Raised for an accepted function or callable object that `allow=` does not list (rehearsal.py)."""
+
+
+class _CallWatch:
+    """Raises NeedsRehearsal once a pickle has both an unlisted callable object and what might call it."""
+
+    def __init__(self, classes: Classes) -> None:
+        self._classes = classes
+        self._has_callable = False
+        self._has_caller = False
+
+    def note_callable(self) -> None:
+        self._has_callable = True
+        if self._has_caller:
+            raise NeedsRehearsal
+
+    def note_caller(self) -> None:
+        """Note an exception, which PyMW prints, or a key that is hashed by its own code."""
+        self._has_caller = True
+        if self._has_callable:
+            raise NeedsRehearsal
+
+    def check_key(self, cls: type) -> bool:
+        if not hashes_itself(cls):
+            self.note_caller()
+        return self._classes.check_key(cls)
 
 
 class Interpreter(BasicOpcodes):
@@ -60,7 +91,8 @@ class Interpreter(BasicOpcodes):
     def __init__(self, data: bytes, classes: Classes, limits: Limits) -> None:
         budget = Budget(len(data), limits)
         self._contents = contents_with(classes.has)
-        super().__init__(data, budget, Hashing(budget, self._contents, classes.check_key))
+        self._watch = _CallWatch(classes)
+        super().__init__(data, budget, Hashing(budget, self._contents, self._watch.check_key))
         self._classes = classes
         self._names: dict[bytes, Any] = {}  # as lines of the pickle
         self._found: dict[Key, type | None] = {}
@@ -117,8 +149,16 @@ class Interpreter(BasicOpcodes):
     def _find(self, key: Key) -> type | None:
         """Return the class of this name, or None if its instances must not be built."""
         if key not in self._found:
-            self._found[key] = self._classes.find(key) or self._classes.admitted(self._made_by_calls.get(key))
+            cls = self._classes.find(key) or self._classes.admitted(self._made_by_calls.get(key))
+            if cls is not None and self._classes.is_unlisted_callable(cls):
+                cls = self._unlisted_callable(key, cls)
+            self._found[key] = cls
         return self._found[key]
+
+    def _unlisted_callable(self, key: Key, cls: type) -> type | None:
+        """Return the class to build for one whose instances can be called like functions."""
+        self._watch.note_callable()
+        return cls
 
     @cached_property
     def _made_by_calls(self) -> dict[Key, type]:
@@ -184,6 +224,7 @@ class Interpreter(BasicOpcodes):
     def _push_made(self, made: Any) -> None:
         if issubclass(type(made), BaseException):
             self._errors.append(made)
+            self._watch.note_caller()
         self._stack.append(made)
 
     def reduce(self, position: int) -> int:

@@ -21,19 +21,21 @@ _SHOWN = 5  # classes in a message
 _AS_VALUE = " as a value"
 _OF_FUNCTIONS = ". A stranger can then make such a function run, so it must be harmless with any arguments"
 _OF_FINALIZERS = ". The __del__ of such a class then runs, so it must be harmless with any attributes"
+_OF_CALLABLES = ". A stranger can then make its __call__ run, so that must be harmless with any attributes"
 
 
 class Tolerant(StandInReader):
     """Reads a pickle with stand-ins for what is refused, whose names it lists in `missing`.
 
-    An unlisted function always gets a stand-in, because this reading has no rehearsal. It counts as missing
-    with `misses_unlisted`.
+    An unlisted function or callable object always gets a stand-in, because this reading has no rehearsal. A
+    function counts as missing with `misses_unlisted`.
     """
 
     def __init__(self, *given: Any, misses_unlisted: bool) -> None:
         super().__init__(*given)
         self._misses_unlisted = misses_unlisted
         self.missing: dict[str, None] = {}
+        self._unmissed = set[str]()  # classes of callable objects
         self._class_named = cache(_class_named)
         self._contents = contents_with(lambda cls: cls is StandIn or self._classes.has(cls))
 
@@ -44,12 +46,13 @@ class Tolerant(StandInReader):
         if isinstance(error, UntrustedResult) and not asked:
             raise error
         if getattr(error, "checked", False):
-            if not self.missing:  # else it is probably because of a stand-in among its parts
+            if not self.missing and not self._unmissed:  # else a stand-in among its parts is the likely cause
                 self.missing[f"{asked} in this form"] = None
         elif asked:
             # Naming a class admits its instances, also as keys. It changes nothing about how they are made.
             how = getattr(error, "how", "")
-            self.missing[asked if how in ("", "as a key") else f"{asked} {how}"] = None
+            if how or asked not in self._unmissed:
+                self.missing[asked if how in ("", "as a key") else f"{asked} {how}"] = None
         elif not any(type(each) is StandIn for each in given):
             raise error
         return StandIn(called.name if isinstance(called, Name) else "object", given)
@@ -58,6 +61,9 @@ class Tolerant(StandInReader):
         if self._misses_unlisted:
             self.missing[function.name + _AS_VALUE] = None
         return StandIn(function.name, ())
+
+    def _unlisted_callable(self, key: Key, cls: type) -> None:
+        self._unmissed.add(".".join(key))
 
     def _call(self, called: Any, args: Any) -> Any:
         try:
@@ -124,6 +130,8 @@ def advice(missing: Iterable[str]) -> str:
             entries[module, name] = None
             if program_classes.has_finalizer(cls):
                 cautions[_OF_FINALIZERS] = None
+            if program_classes.definer(cls, "__call__") is not None:
+                cautions[_OF_CALLABLES] = None
         else:
             hopeless.append(asked)
     if absent := next(filter(None, map(_unimported_module, hopeless)), None):

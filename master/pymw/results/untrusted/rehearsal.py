@@ -8,6 +8,9 @@
 
 So such a pickle is first read with a dummy for each of these functions. The dummies show what reading itself
 would call, as the `__hash__` of a key may. The finished objects show what Python would call later.
+
+An object with `__call__` could take the place of `model.save`, even without `allow=`. It has no dummy, so a
+key is checked before it is hashed, and whenever one of its parts gets another part.
 """
 
 from __future__ import annotations
@@ -29,7 +32,7 @@ from pymw.results.untrusted.hashing import Hashing
 from pymw.results.untrusted.interpreter import OPCODES, Interpreter, handlers
 from pymw.results.untrusted.limits import OBJECT, Budget, Limits
 from pymw.results.untrusted.nesting import ATOMS
-from pymw.results.untrusted.placeholders import Refusal, Unfinished
+from pymw.results.untrusted.placeholders import Key, Refusal, Unfinished
 from pymw.results.untrusted.program_classes import static
 
 # What Python calls by name on any object that it takes for a mapping, a file, a generator, a number or a
@@ -61,15 +64,35 @@ class Rehearsal(Interpreter):
         # those of libraries' objects are hidden, and a pickle can replace a part after `__del__` has used it.
         self._parts: defaultdict[int, list[Any]] = defaultdict(list)
         self._holders: dict[int, Any] = {}
+        self._callables: dict[type, str] = {}  # the names of unlisted classes with `__call__`
+        self._in_keys = set[int]()  # the ids of those keys, and of all their parts
         self._link_budget = Budget(len(data), limits)  # so that a function leaves a value all of its limits
 
     def check(self) -> None:
-        """Raise Misplaced if a function would be more than data, and else what `read` raises."""
+        """Raise a Refusal if a function or a callable object would be more than data, or as `read` does."""
         try:
             self.read()
         finally:  # a dummy returns None, on which its caller may have failed
             if self._called:
                 raise _misplaced(self._called[0], "where reading would call it")
+        self._check_callables(self._parts_of_all(self._errors, set()), "in an exception")
+        self._check_functions()
+
+    def _check_callables(self, parts: Iterable[Any], place: str) -> None:
+        for part in parts:
+            if type(part) in self._callables:
+                name = self._callables[type(part)]
+                raise Refusal(
+                    f"the result has a callable {name} {place}, so a stranger could make it run", name
+                )
+
+    def _parts_of_all(self, roots: Iterable[Any], met: set[int]) -> Iterator[Any]:
+        """Yield the parts of all that `_reached_from` yields; so a root only if it is also a part."""
+        for holder in self._reached_from(roots, met):
+            yield from self._parts.get(id(holder), ())
+            yield from self._contents(holder)
+
+    def _check_functions(self) -> None:
         holders = list(self._holders.values())
         finalized = [each for each in holders if static(type(each), "__del__") is not None]
         places = {
@@ -127,9 +150,14 @@ class Rehearsal(Interpreter):
             return MethodType(self._dummies[real], function.value.__self__)
         return self._dummies[real]
 
+    def _unlisted_callable(self, key: Key, cls: type) -> type:
+        self._callables[cls] = ".".join(key)
+        return cls
+
     def _contents_of_key(self, key: Any) -> Iterable[Any]:
         if not self._hashes_itself(type(key)):
             self._keys[id(key)] = key
+            self._check_callables(self._parts_of_all([key], self._in_keys), "in a key")
         return self._contents(key)
 
     # Each way in which a pickle puts something into an object.
@@ -142,6 +170,8 @@ class Rehearsal(Interpreter):
             self._link_budget.take(_LINK + OBJECT * len(kept))
             self._holders[id(holder)] = holder
             self._parts[id(holder)] += kept
+            if id(holder) in self._in_keys:
+                self._check_callables(chain(kept, self._parts_of_all(kept, self._in_keys)), "in a key")
 
     def _to_value(self, item: Any) -> Any:
         value = super()._to_value(item)
@@ -171,6 +201,10 @@ class Rehearsal(Interpreter):
         super()._extend(target, items)
         self._link(target, items)
 
+    def _add(self, target: Any, items: list[Any]) -> None:
+        self._link(target, items)
+        super()._add(target, items)
+
     def _fill(self, target: Any, items: list[Any]) -> None:
         self._link(target, items)
         super()._fill(target, items)
@@ -188,6 +222,9 @@ class Rehearsed(Interpreter):
 
     def _unlisted(self, function: Function) -> Any:
         return function.value
+
+    def _unlisted_callable(self, key: Key, cls: type) -> type:
+        return cls
 
 
 def _misplaced(name: str, place: str) -> Misplaced:

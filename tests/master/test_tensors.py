@@ -125,6 +125,11 @@ model[0].elements()[2] = 9
 assert fingerprint.of_value(model) != fingerprint.of_value(twin)
 assert pickle.loads(mapped())[1].elements().tolist() == [1, 9]
 
+# After the program's `resize_`, a storage's elements are elsewhere.
+earlier = model[0].storage.data
+model[0].storage.data = bytearray(len(earlier) + 4)
+assert pickle.loads(mapped())[1].elements().tolist() == [0, 0]
+
 # A storage on a GPU keeps torch's own form.
 twin[0].storage.device = type(torch.CPU)(type="cuda")
 assert b"_load_from_bytes" in pickling.dumps(twin)[0]

@@ -17,7 +17,7 @@ OPEN_FILE = "it uses a file or connection that the program has open"
 
 # The functions reach the program's things only in its fork, because these cannot be sent.
 BUSY_PROGRAM = """
-    import atexit, contextvars, fcntl, logging, sqlite3, threading, numpy
+    import atexit, contextvars, fcntl, logging, mmap, sqlite3, threading, numpy
     os.mkdir("{checks}"), os.chdir("{checks}")
     logging.basicConfig(filename="log", format="%(message)s")
     logging.getLogger("pymw").propagate = False
@@ -27,7 +27,9 @@ BUSY_PROGRAM = """
     buffered = open("buffered", "w"); buffered.write("once")
     Path("half").write_bytes(bytes(range(200)))
     half = open("half", "rb", 0); half.read(100)
-    locked = open("locked", "w"); fcntl.flock(locked, fcntl.LOCK_EX)
+    Path("locked").write_text(".")
+    locked = open("locked"); fcntl.flock(locked, fcntl.LOCK_EX)
+    view = mmap.mmap(locked.fileno(), 1, access=mmap.ACCESS_READ)  # a mapping keeps the lock, too
     table = numpy.memmap("table", "u1", "w+", shape=4)
     tool = subprocess.Popen(["wc", "-c"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0)
     own = sqlite3.connect("own.db")
@@ -55,7 +57,7 @@ BUSY_PROGRAM = """
     def sleeps(): return in_fork("while not os.path.isdir('over'): time.sleep(0.05)")
     with checked(spot_check={checks}) as master:
         futures = [master.submit(function) for function in (writes, reads, commits, maps, sleeps)]
-        locked.close(), fcntl.flock(open("locked"), fcntl.LOCK_EX | fcntl.LOCK_NB)
+        view.close(), locked.close(), fcntl.flock(open("locked"), fcntl.LOCK_EX | fcntl.LOCK_NB)
         values = [tool.communicate(timeout=100)[0], half.read(1), *(each.result() for each in futures)]
         os.mkdir("over")
     is_over.set(), thread.join(), own.commit(), buffered.close(), logging.error("program")

@@ -38,17 +38,17 @@ _MAX_RECENT_CALLS = 16  # whose arguments are kept, because the next call may ha
 class PackedCall(NamedTuple):
     """The arguments of one call, as they were when they were packed.
 
+    A run's key of a chunk covers this tuple, so a new field would make it compute its saved chunks again.
+
     Attributes:
         item: Their pickle; from `pack_one`, the argument of pymw_worker.wrappers.calls.load.
         modules: The modules that they need and the bundle lacks.
         dependencies: The functions and classes that they need, if the function does not reach them all.
-        objects: The arguments that the pickle has, if a spot check needs them; otherwise None.
     """
 
     item: Any
     modules: frozenset[str]
     dependencies: Dependencies
-    objects: tuple[Any, ...] | None = None
 
 
 class _RecentCall(NamedTuple):

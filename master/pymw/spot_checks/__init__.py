@@ -8,6 +8,7 @@ checker.py       the thread that checks, and how it ends with its master; start 
 sampling.py      which values are repeated, and what is kept of them
 first_calls.py   which calls get a fork
 treatments.py    which options of a task each kind of check implements, refuses or ignores
+own_arguments.py keeps the program's objects for the first call of a chunk
 judge.py         whose fault a difference is
 verdicts.py      when a value agrees, differs, or is partly compared
 comparable.py    prepares a value for that comparison

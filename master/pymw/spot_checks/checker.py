@@ -15,12 +15,12 @@ from pymw_packager.warn_once import WarnOnce
 from pymw.dispatching.dispatcher import Dispatcher, Settled
 from pymw.errors import RunError
 from pymw.interfaces.base import Interface, Task
-from pymw.programs.changes.immutable import ATOMS
 from pymw.programs.user_function import PackedCall, UserFunction
 from pymw.runs.store import SPOT_CHECKS
 from pymw.spot_checks import reasons
-from pymw.spot_checks.first_calls import FirstCall, FirstCalls
+from pymw.spot_checks.first_calls import FirstCall, FirstCalls, Submission
 from pymw.spot_checks.judge import Judge
+from pymw.spot_checks.own_arguments import KeptObjects
 from pymw.spot_checks.reasons import UncheckedError
 from pymw.spot_checks.repeating import Repeater
 from pymw.spot_checks.report import FINAL_REASONS, Report
@@ -47,6 +47,7 @@ class Checker:
         self._lock = threading.RLock()
         self._change = interrupts.Condition(self._lock)
         self._first_calls = FirstCalls(self._lock, self._wake)
+        self._kept_objects = KeptObjects()
         self._report = Report(self._sampler, self._first_calls)
         self._judge = Judge(interface, dispatcher, self._repeater, self._report, self._lock)
         self._running: Rank | None = None
@@ -65,9 +66,10 @@ class Checker:
             function, _ = self._sampler.identity(work)
 
         def pack_and_keep(args: tuple[Any, ...]) -> PackedCall:
-            if self._first_calls.is_chosen(function):
-                return pack(args)
-            return pack(args)._replace(objects=tuple(each for each in args if type(each) not in ATOMS))
+            call = pack(args)
+            if not self._first_calls.is_chosen(function):
+                self._kept_objects.add(call, args)
+            return call
 
         return pack_and_keep
 
@@ -75,8 +77,9 @@ class Checker:
         """Make the call of a task that is about to be queued in a fork, if it is its function's first."""
         with self._lock:
             function, form = self._sampler.identity_of_task(task)
+        objects = self._kept_objects.take(task, args)
         if not self._first_calls.is_chosen(function) and not self._dispatcher.has_saved(task):
-            self._first_calls.begin(task, function, form, args, kwargs)
+            self._first_calls.begin(task, function, form, Submission(args, kwargs, objects))
 
     def note_cancelled(self, task: Task) -> None:
         """End the fork of a task that will not end with a value."""

@@ -12,17 +12,15 @@ import time
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from pymw_packager.temporary_folder import TemporaryFolder
 
 from pymw.dispatching.dispatcher import Settled
-from pymw.errors import ArgumentError
 from pymw.interfaces.base import Task
 from pymw.programs.bundles.several_calls import SeveralCalls
 from pymw.programs.command import Command
-from pymw.programs.user_function import PackedCall
-from pymw.spot_checks import process, reasons, repeating, sampling, treatments
+from pymw.spot_checks import own_arguments, process, reasons, repeating, sampling, treatments
 from pymw.spot_checks.reasons import UncheckedError
 from pymw.spot_checks.sampling import Function, Sample
 from pymw.system import interrupts
@@ -41,6 +39,14 @@ _WORKS_HERE = (
     "The first call of {function} works in your program, so its task probably lacks a file or some of the "
     "program's state, such as parsed flags. Pass that as an argument, or set it up inside the function"
 )
+
+
+class Submission(NamedTuple):
+    """The arguments of a new task. For a chunk, `objects` has those that its first call has pickled."""
+
+    args: tuple[Any, ...]
+    kwargs: dict[str, Any]
+    objects: tuple[Any, ...] | None
 
 
 @dataclass
@@ -76,9 +82,7 @@ class FirstCalls:
         # A chunk of joblib knows its function only by name.
         return bool(codes) and (function.code is None or None in codes or function.code in codes)
 
-    def begin(
-        self, task: Task, function: Function, form: str, args: tuple[Any, ...], kwargs: dict[str, Any]
-    ) -> None:
+    def begin(self, task: Task, function: Function, form: str, submission: Submission) -> None:
         """Make the call of a task that is about to be queued, unless the function has had its first call."""
         with self._lock:
             if self._is_stopped or self.is_chosen(function):
@@ -90,7 +94,7 @@ class FirstCalls:
             self._chosen.setdefault(function.name, set()).add(function.code)
             self.reasons[function] = reasons.STOPPED
         try:
-            self._start(task, function, _first_call(task, form, args, kwargs))
+            self._start(task, function, _first_call(task, form, submission))
         except UncheckedError as error:
             self.abandon(task, str(error))
             self.reasons[function] = str(error)
@@ -194,15 +198,16 @@ class FirstCalls:
             self._folder.remove()
 
 
-def _first_call(task: Task, form: str, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Callable[[], object]:
+def _first_call(task: Task, form: str, submission: Submission) -> Callable[[], object]:
     """Return what makes a task's first call, with a value in the task's form. Raises UncheckedError."""
     called = task.work.function
+    args, kwargs, objects = submission
     if isinstance(called, Command) or task.options.portable:
         raise UncheckedError(reasons.STATELESS)
     if reason := treatments.refusal(treatments.FORK, task.options):
         raise UncheckedError(reason)
     if isinstance(called, SeveralCalls):
-        first_args = _own_arguments(task, args[0][0])
+        first_args = own_arguments.restored(task, args[0][0], objects)
         return lambda: ([called.function(*first_args)], {})
     if form == process.BATCH:
         return partial(_first_of_batch, called, args[0])
@@ -212,18 +217,3 @@ def _first_call(task: Task, form: str, args: tuple[Any, ...], kwargs: dict[str, 
 def _first_of_batch(called: Callable[[Any], object], batch: Any) -> object:
     batch.items = batch.items[:1]  # only in the fork
     return called(batch)
-
-
-def _own_arguments(task: Task, call: tuple[Any, ...] | PackedCall) -> tuple[Any, ...]:
-    """Return the program's own arguments for a call of a chunk. Raises UncheckedError."""
-    if not isinstance(call, PackedCall):
-        return call
-    places, pickled = call.item
-    try:  # a generator may have changed them for the later calls
-        is_unchanged = call.objects is not None and task.work.pack_one(call.objects).item[1] == pickled
-    except ArgumentError:
-        is_unchanged = False
-    if not is_unchanged:
-        raise UncheckedError(reasons.MOVED_ON)
-    objects = iter(call.objects or ())
-    return tuple(next(objects) if place is ... else place for place in places)

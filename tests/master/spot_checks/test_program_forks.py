@@ -99,6 +99,18 @@ def test_rounds_have_one_fork_and_calls_without_state_have_none(run):
     assert "online on generic (its calls may have effects)" in output
 
 
+def test_a_run_finds_its_chunks_with_and_without_checks_and_forks_for_the_first_new_one(run):
+    output = run(f"""{HIDDEN}{COUNTS_FORKS}
+        def total(row): return hidden()
+        for checks, size in [(False, 2), (True, 4), (False, 4)]:
+            with checked(run="study", spot_check=checks) as master:
+                list(master.map(total, [[number] for number in range(size)], chunksize=2))
+        os.system(f"{{sys.executable}} -m pymw.cli.main status study")
+    """)
+    assert "2 tasks: 2 finished" in output and "forks: 1" in output
+    assert f"total([2]) {BOTH}" in output
+
+
 def test_a_wrong_worker_is_still_blamed_if_the_program_agrees_with_the_repetition(run):
     output = run("""
         repeat_only_twice()

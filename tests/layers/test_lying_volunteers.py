@@ -245,7 +245,9 @@ def test_a_failed_task_waits_for_the_index_but_not_for_ever(
     other = master.submit(abs, -2)
     take(volunteer)
     complain(volunteer, ["namesake"])
-    assert "packages=['namesake']" in notes_of(other.exception(SOON), caplog)
+    note = notes_of(other.exception(SOON), caplog)
+    assert "packages=['namesake']" in note and "namesake, but its error may have another cause" in note
     assert not future.done()
     server.drops = 0
-    assert "packages=['wrapper', 'project']" in notes_of(future.exception(SOON), caplog)
+    note = notes_of(future.exception(SOON), caplog)
+    assert "If workers may read it, set packages=['wrapper', 'project']" in note

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from pathlib import Path
 from types import ModuleType
 
@@ -23,9 +23,15 @@ _MAX_NAMES = 20
 _UNSTARTED = re.compile(r"cannot be started on this computer|has ended with exit status 12[67]\b")
 
 
-def of_failure(task: Task, end: Ending, causes: Causes, refused: Mapping[str, Refusal]) -> str:
-    """Return the note for a task's exception; "" if this computer has nothing that the task has lacked."""
-    note = "\n".join(_lines(task, causes, refused))
+def of_failure(
+    task: Task, end: Ending, causes: Causes, refused: Mapping[str, Refusal], named: Collection[str]
+) -> str:
+    """Return the note for a task's exception; "" if this computer has nothing that the task has lacked.
+
+    Args:
+        named: The packages that its error names.
+    """
+    note = "\n".join(_lines(task, causes, refused, named))
     return note and note + _other_way(task, end)
 
 
@@ -106,7 +112,9 @@ def of_memory(task: Task, added: Iterable[str]) -> str:
     return f"pymw: {task.work.name} also gets {_listed(added)}, which it has lacked before"
 
 
-def _lines(task: Task, causes: Causes, refused: Mapping[str, Refusal]) -> Iterator[str]:
+def _lines(
+    task: Task, causes: Causes, refused: Mapping[str, Refusal], named: Collection[str]
+) -> Iterator[str]:
     if modules := causes.modules[:_MAX_NAMES]:
         yield (
             f"The task has looked for your own {_listed(modules)}, which no import statement shows. "
@@ -115,9 +123,14 @@ def _lines(task: Task, causes: Causes, refused: Mapping[str, Refusal]) -> Iterat
     if refused:
         reasons = [f"{name}, because {refusal.reason}" for name, refusal in refused.items()]
         names = [name for refusal in refused.values() for name in refusal.names]
+        looked = f"The task has looked for {_listed(refused)}"
+        condition = f"If workers may read {_it(refused)}"
+        if refused.keys().isdisjoint(named):  # libraries look for many packages that they can do without
+            looked += ", but its error may have another cause"
+            condition = f"Only if the task needs {_it(refused)} and workers may read {_it(refused)}"
         yield (
-            f"The task has looked for {_listed(refused)}. PyMW does not add {'; nor '.join(reasons)}. If "
-            f"workers may read {_it(refused)}, set {_packages_option(task, names)}"
+            f"{looked}. PyMW does not add {'; nor '.join(reasons)}. "
+            f"{condition}, set {_packages_option(task, names)}"
         )
     if paths := causes.programs[:_MAX_NAMES]:
         yield (

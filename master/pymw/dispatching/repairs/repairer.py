@@ -179,7 +179,8 @@ class Repairer:
             log.debug("what a task has lacked cannot be looked up", exc_info=True)
             return False
         if not (causes.packages and self._may_add(task.options)):
-            end.advice = notes.of_failure(task, end, causes, _not_chosen(causes.packages, task.options))
+            refused = _not_chosen(causes.packages, task.options)
+            end.advice = notes.of_failure(task, end, causes, refused, proven.packages)
             if proven.programs:  # as for a missing file: the error looks like the function's own
                 self._doubts.warn(f"{task.work.name} has failed. {end.advice}", topic=task.work.name)
             return False
@@ -289,7 +290,7 @@ class Repairer:
             overdue = {task: held for task, held in self._held.items() if now >= held.deadline}
         for task, held in overdue.items():
             refused = {name: Refusal(reason, (name,)) for name in held.causes.packages}
-            held.end.advice = notes.of_failure(task, held.end, held.causes, refused)
+            held.end.advice = notes.of_failure(task, held.end, held.causes, refused, held.named)
             self._give_back(task, held.end)
         if self._held:
             message = f"a task lacks a package, and PyMW keeps trying to add it: {reason}"
@@ -324,7 +325,7 @@ class Repairer:
             log.warning("%s", notes.of_addition(task, verdict.added))
             self._update_unfinished(task.work.name, additions)
         end.is_repaired = self._gets_any(task, causes.packages, verdict)
-        end.advice = notes.of_failure(task, end, causes, verdict.refused)
+        end.advice = notes.of_failure(task, end, causes, verdict.refused, held.named)
         undecided = self._judge_trial(task, end) | additions.on_trial(causes.packages)
         if end.is_repaired and undecided:
             with self._lock:

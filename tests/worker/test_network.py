@@ -112,6 +112,26 @@ def task():
     assert "network=True" in job.log().traceback
 
 
+LIKE_THE_HUB = """
+def download():
+    offline = ConnectionError("offline mode is enabled: please unset `HF_HUB_OFFLINE`")
+    raise FileNotFoundError("Please check your connection") from offline
+"""
+
+
+def test_the_error_of_a_library_that_was_told_to_stay_offline_names_the_option(jobs: Jobs) -> None:
+    job = jobs(LIKE_THE_HUB + "def task():\n    download()\n")
+    job.run()
+    assert "network=True" in job.log().traceback
+
+
+def test_a_failed_loading_names_the_option_and_not_the_connection(jobs: Jobs) -> None:
+    job = jobs(LIKE_THE_HUB + "MODEL = download()\ndef task():\n    pass\n")
+    job.run()
+    assert "network=True" in job.outcome().message and "connection" not in job.outcome().message
+    assert "check your connection" in job.log().traceback
+
+
 def test_no_other_error_names_it(jobs: Jobs) -> None:
     like_h5py = "def task():\n    raise OSError(13, \"Unable to open file (name = 'a.h5', errno = 13)\")\n"
     for source in ("def task():\n    open('/etc/passwd')\n", "def task():\n    {}['x']\n", like_h5py):

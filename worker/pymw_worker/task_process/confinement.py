@@ -25,6 +25,8 @@ HINT = "tasks have no network on volunteers' computers, unless they are submitte
 
 # These tell libraries that there is no network. Hugging Face's would retry optional files for minutes.
 OFFLINE_VARIABLES = {"HF_HUB_OFFLINE": "1"}
+# A library that obeys them opens no socket, so only its error's words show that it has lacked the network.
+_OFFLINE_WORDS = list(OFFLINE_VARIABLES) + ["offline mode"]
 
 _MOST_EXCEPTIONS = 50  # most exceptions to examine
 
@@ -155,6 +157,8 @@ def network_hint(error):
     waiting, seen = [error], []
     while _offline and waiting and len(seen) < _MOST_EXCEPTIONS:
         cause = waiting.pop()
+        if type(cause) is str and [words for words in _OFFLINE_WORDS if words in cause]:
+            return HINT
         if not isinstance(cause, BaseException) or [True for other in seen if other is cause]:
             continue
         seen.append(cause)

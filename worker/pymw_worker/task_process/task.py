@@ -18,6 +18,7 @@ from pymw_worker.task_api import progress_file, task_files
 from pymw_worker.task_process import confinement, disk_use, findings, leaving, self_check
 
 MAX_TRACEBACK = 1 << 18  # bytes
+_LOADING_NEEDS_NETWORK = "the function or its arguments cannot be loaded without a download or a server: %s"
 
 # What nearly every task needs.
 _COMMON = (
@@ -161,10 +162,13 @@ def _run(load, bundle_path, arguments_path, slot, folder, worker_options):
     except Unloadable:
         error = sys.exc_info()[1]
         disk_use.note_if_full([getattr(error, "__cause__", None)])
-        _keep_traceback(slot)
+        hint = confinement.network_hint(error)
+        _keep_traceback(slot, hint)
         places = sys.modules.get("pymw_worker.places")  # it may be the program's copy, from another release
         if hasattr(places, "report_failed_loading"):
             places.report_failed_loading()
+        if hint:  # a library's own words would advise checking the connection; the traceback has them
+            return dict(_unloadable(error), message=_LOADING_NEEDS_NETWORK % hint)
         return _unloadable(error)
     agreement, patterns = worker_options.agreement, list(worker_options.outputs)
     if not patterns:

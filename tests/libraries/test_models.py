@@ -97,6 +97,9 @@ def test_the_example_runs_on_a_volunteer_and_repeats_nothing(study, lab):
     made, downloads = books.made(lab), large_downloads(lab)
     assert numpy.array_equal(vectors_of(study, on_volunteers), expected)
     assert downloads and (books.made(lab), large_downloads(lab)) == (made, downloads)
+    (study / "texts" / "new.txt").write_text("One more text.", encoding="utf-8")
+    assert numpy.array_equal(vectors_of(study, on_volunteers)[:-1], expected)
+    assert books.made(lab) != made and large_downloads(lab) == downloads
 
 
 @models.needs_models

@@ -22,6 +22,7 @@ from pymw.boinc.remote.account_key import VARIABLE
 from pymw.dispatching.narrow_computers import NumpyIntegers, Repetitions
 from pymw.programs import code_bundle
 from pymw.programs.bundles.several_calls import SeveralCalls
+from pymw.results.call_record import CallLog, CallRecord, ending_of
 from pymw.tasks import ending
 from pymw.tasks.ending import Ending
 from pymw.tasks.options import HERE, Options
@@ -259,6 +260,17 @@ def test_other_errors_for_the_limits_of_32_bits_are_repeated_too(
     task = SimpleNamespace(work=SimpleNamespace(function=function), options=Options(), done=lambda: False)
     interface = SimpleNamespace(read=pickle.loads, attended_platforms=lambda _: [WIDE])
     assert Repetitions(interface).widen(task, end) == is_repeated
+
+
+@pytest.mark.parametrize(
+    ("stderr", "is_repeated"),
+    [("MemoryError", True), ("\npymw killed: room\npymw unloadable: busy\n", False)],
+)
+def test_a_call_that_has_failed_for_kills_is_not_repeated_on_64_bits(stderr: str, is_repeated: bool) -> None:
+    repetitions = Repetitions(SimpleNamespace(attended_platforms=lambda options: [WIDE]))
+    task = SimpleNamespace(options=Options(), done=lambda: False)
+    record = CallRecord(ending.MEMORY, log=CallLog.of_streams({}, "", stderr))
+    assert repetitions.widen(task, ending_of(record, {"boinc-platform": NARROW})) == is_repeated
 
 
 def fails_because_it_overflows() -> str:

@@ -17,6 +17,8 @@ from collections.abc import Collection
 from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
+from pymw_worker.boinc.exit_codes import stated_kill
+
 from pymw import results
 from pymw.errors import PyMWError
 from pymw.interfaces import task_imports
@@ -76,7 +78,8 @@ class Repetitions:
 
     def _has_hit_limit(self, task: Task, end: Ending) -> bool:
         if end.status == ending.MEMORY:
-            return True
+            # A full address space kills no process, and the project has tried a killed call often enough.
+            return not stated_kill(end.stderr)
         has_several_calls = isinstance(getattr(task.work, "function", None), SeveralCalls)
         if end.status != ending.EXCEPTION and not (has_several_calls and end.traceback):
             return False

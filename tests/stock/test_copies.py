@@ -115,6 +115,17 @@ def test_the_copies_end_when_the_original_fails_for_kills(monkeypatch):
     assert program.ends["job_1"] is None and program.cancelled == ["copy_0"]
 
 
+def test_a_killed_copy_ends_no_other_copy(monkeypatch):
+    program = with_straggler(monkeypatch)
+    program.take()
+    program.wait(10_000)
+    program.take()
+    program.end("job_1", succeeds=False)
+    program.end("copy_0", **KILLED)
+    program.end("copy_1")
+    assert program.ends["job_1"] == Path("copy_1")
+
+
 @pytest.mark.parametrize("failure", [KILLED, {"succeeds": False, "disagreeing": ("one", "another")}])
 def test_a_failed_copy_never_ends_a_running_original(monkeypatch, failure):
     program = with_straggler(monkeypatch)

@@ -1,28 +1,30 @@
 """A computer that cannot load or start a task: the task moves on or fails soon, and the computer stays."""
 
 from collections.abc import Callable
+from pathlib import Path
 
 import pytest
-from pymw.boinc.protocol.jobs import Workunit
+from pymw.boinc.protocol.jobs import Input, Workunit
 from pymw_server.embedded.project import Project
 from pymw_server.embedded.records.job_queries import Failure, Success
 from pymw_server.embedded.validation import transitions
 
+from tests.embedded.computers import opened
 from tests.embedded.fake_volunteer import FakeVolunteer
-from tests.embedded.situations import tidy
+from tests.embedded.situations import change, tidy
 
 NewClient = Callable[..., FakeVolunteer]
 Submit = Callable[..., Workunit]
 STDERR = "2026-12-18 13:15:39 (42): no numpy\npymw unloadable: module\npymw exit status: 206"
 
 
-def give_back(client: FakeVolunteer) -> None:
+def give_back(client: FakeVolunteer, stderr: str = STDERR) -> None:
     """The client takes all tasks that it gets, and cannot load them."""
     client.ask()
     assert client.tasks
     for name in list(client.tasks):
         client.finish(name)
-    client.done = [report.replace("words", STDERR) for report in client.done]
+    client.done = [report.replace("words", stderr) for report in client.done]
     client.ask(0)
 
 
@@ -73,6 +75,48 @@ def test_the_task_fails_when_the_other_computer_is_silent_for_a_day(
     tidy(project, 24 * 3600 + 400)
     outcome = project.finished(["wu"])[0].outcome
     assert isinstance(outcome, Failure) and [each.exit_status for each in outcome.attempts] == [206]
+
+
+def test_the_task_fails_soon_if_its_computer_has_finished_other_calls(tmp_path: Path) -> None:
+    with opened(tmp_path) as bench:
+        client, _silent = bench.client(), bench.client()
+        bench.submit("a")
+        bench.run(client, 1)
+        bench.submit("a")
+        bench.ask(client)
+        client.end("a_2_0", stderr=STDERR)
+        bench.ask(client)
+        bench.now += 3600
+        bench.tidy()
+        assert bench.has_failed("a_2")
+
+
+def test_a_task_that_waits_for_a_silent_computer_says_so(
+    project: Project, running: None, new_client: NewClient, submit: Submit
+) -> None:
+    new_client().ask(0)
+    (silent,) = project.hosts()
+    change(project, "UPDATE host SET last_rpc = last_rpc - 3 * 3600")
+    submit()
+    give_back(new_client())
+    reason = project.reasons(["wu"])["wu"]
+    assert reason.is_fixable and reason.needs_other_computers
+    assert f" for computer {silent.id}, which has not asked for 3 hours" in reason.text
+    assert reason.text.endswith("the last attempt failed: no numpy")
+
+
+@pytest.mark.parametrize(
+    ("module", "file", "fails"),
+    [("scipy", "pymw_layer_0", True), ("_ctypes", "pymw_layer_0", False), ("scipy", "data", False)],
+)
+def test_a_package_that_the_layers_lack_waits_for_no_silent_computer(
+    project: Project, new_client: NewClient, module: str, file: str, fails: bool
+) -> None:
+    new_client().ask(0)
+    project.submit([Workunit(name="wu", inputs=(Input(project.stage(b"packages", "large"), file, True),))])
+    give_back(new_client(), STDERR.replace("no numpy", f"No module named '{module}'"))
+    tidy(project, 400)
+    assert bool(project.finished(["wu"])) == fails
 
 
 def test_a_faulty_program_does_not_cost_a_computer_the_next_one(

@@ -7,6 +7,7 @@ from pymw.boinc.protocol.statuses import ErrorMask
 from pymw_server.stock.assimilator import stated_failures
 from pymw_server.stock.jobs_table import waiting_reasons_of
 from pymw_worker.boinc.exit_codes import IN_SHORTAGE, OUT_OF_MEMORY, WITH_ROOM
+from pymw_worker.layers.listing import file_name
 
 from tests.stock.stock_project import Attempt, StockProject
 
@@ -29,8 +30,11 @@ class Job:
 
     def kill(self, kind: str, host: int = HOST) -> bool:
         """Let the computer give it back, and then let its pause pass; return whether it has failed."""
+        return self.give_back(f"pymw killed: {kind}\npymw unloadable: busy", host)
+
+    def give_back(self, lines: str, host: int = HOST) -> bool:
         self.kills += 1
-        stderr = f"\npymw killed: {kind}\npymw unloadable: busy\npymw exit status: 206\n".encode()
+        stderr = f"\n{lines}\npymw exit status: 206\n".encode()
         columns = self._project.result(
             self.id, f"{self._name}_{self.kills}", Attempt(stderr=stderr, host=host)
         )
@@ -85,11 +89,13 @@ def test_a_computer_that_keeps_a_job_from_others_has_no_quota_until_one_of_them_
             "INSERT INTO host_app_version (host_id, app_version_id, max_jobs_per_day) VALUES (%s, %s, 500)"
         )
         database.change(insert, (host, stock_project.app_version))
-    quota, began = f"SELECT max_jobs_per_day FROM host_app_version WHERE host_id = {HOST}", job.now
-    while database.rows(quota) == [(500,)]:
+    database.change(insert, (HOST, stock_project.app_version + 1))  # of another application
+    quotas = f"SELECT max_jobs_per_day FROM host_app_version WHERE host_id = {HOST} ORDER BY app_version_id"
+    began = job.now
+    while database.rows(quotas) == [(500,), (500,)]:
         assert not job.kill(WITH_ROOM) and job.now < began + 3 * 3600
-    assert job.now > began + 3600
-    assert job.kill(WITH_ROOM, other) and database.rows(quota) == [(500,)]
+    assert job.now > began + 3600 and database.rows(quotas) == [(1,), (500,)]
+    assert job.kill(WITH_ROOM, other) and database.rows(quotas) == [(500,), (500,)]
 
 
 def test_the_program_names_a_computer_that_kills_several_calls(stock_project: StockProject) -> None:
@@ -100,6 +106,32 @@ def test_the_program_names_a_computer_that_kills_several_calls(stock_project: St
         reasons = waiting_reasons_of(stock_project.database.rows, ["study_0"], ["windows_intelx86"], {})
         texts.append(reasons["study_0"].text)
     assert [f"computer {HOST} has killed several calls" in text for text in texts] == [False, False, True]
+
+
+def test_the_program_names_the_silent_computer_for_which_a_job_waits(stock_project: StockProject) -> None:
+    silent = stock_project.insert("host", rpc_time=int(time.time()) - 8 * 3600)
+    Job(stock_project).kill(WITH_ROOM)
+    reason = waiting_reasons_of(stock_project.database.rows, ["study_1"], ["windows_intelx86"], {})["study_1"]
+    assert reason.is_fixable and f" for computer {silent}, which has not asked for 8 hours" in reason.text
+
+
+@pytest.mark.parametrize(
+    ("module", "of_version", "of_job", "fails"),
+    [
+        ("scipy", "python.tar.gz", "pymw_code", True),
+        ("scipy", "worker.zip", file_name("5e" * 32), True),
+        ("_ctypes", "worker.zip", file_name("5e" * 32), False),
+        ("scipy", "worker.zip", "pymw_layer_list", False),
+    ],
+)
+def test_a_package_that_was_not_sent_waits_for_no_silent_computer(
+    stock_project, module, of_version, of_job, fails
+):
+    job, database = Job(stock_project), stock_project.database
+    stock_project.insert("host", rpc_time=int(time.time()) - 8 * 3600)
+    database.change("UPDATE app_version SET xml_doc = %s", (f"<file_name>{of_version}</file_name>",))
+    database.change("UPDATE workunit SET xml_doc = %s", (f"<open_name>{of_job}</open_name>",))
+    assert job.give_back(f"No module named '{module}'\npymw unloadable: module") == fails
 
 
 @pytest.mark.parametrize("has_others", [False, True])

@@ -17,6 +17,8 @@ from pymw.terminal import in_a_line
 from pymw_packager.names import BROWSER_PAGE
 from pymw_platforms import BROWSER
 
+from pymw_server.protocol.kills import PATIENCE
+
 DAY = 86_400.0
 NATIVE = "native"
 _FORGOTTEN_RUNTIME = (
@@ -185,6 +187,14 @@ class Holder:
 
 
 @dataclass(frozen=True, slots=True)
+class Taker:
+    """A computer that could take a job, with the unix time of its last request."""
+
+    computer: int
+    last_request: float
+
+
+@dataclass(frozen=True, slots=True)
 class JobFacts:
     """The facts about an unfinished job that explain why it waits.
 
@@ -211,6 +221,7 @@ class JobFacts:
         exceeded_memory: the bytes that a batch job has lent which was too small for it; 0 if none was.
         next_request: the unix time at which the next idle computer asks for work; 0 if that is not known.
         killer: a computer that has killed it, and several other calls without a success; None if none has.
+        taker: if it has failed, a computer that has not had it: an active one, or else the last that was.
     """
 
     holders: Sequence[Holder] = ()
@@ -235,6 +246,7 @@ class JobFacts:
     exceeded_memory: float = 0.0
     next_request: float = 0.0
     killer: int | None = None
+    taker: Taker | None = None
 
 
 def _no_computer(url: str) -> str:
@@ -346,7 +358,7 @@ def _of_job(project: Situation, job: JobFacts | None, now: float) -> Reason:
         return Reason("comparison", "its results have come, and the project has yet to check them")
     if job.exceeded_memory and all(holder.is_silent for holder in job.holders):
         return Reason("memory", _TOO_LARGE.format(megabytes=job.exceeded_memory / 2**20), True)
-    reason = _of_holders(project, job.holders, now) or general or _of_unsent(job, now)
+    reason = _of_holders(project, job.holders, now) or general or _of_unsent(project, job, now)
     if not job.has_shared_disk:  # otherwise its checkpoints outlast a batch job
         reason = _with_shortfall(reason, job.holders)
     reason = _with_cut_offs(reason, job)
@@ -360,8 +372,7 @@ def _with_failures(reason: Reason, job: JobFacts) -> Reason:
         text = f"{reason.text}; {job.refusal}"
         reason = replace(reason, kind=f"unshared-{reason.kind}", text=text, is_fixable=True)
     if job.killer is not None:
-        kind = reason.kind if reason.needs_other_computers else "killer"
-        return replace(reason, kind=kind, text=f"{reason.text}; {of_killer(job.killer)}", is_fixable=True)
+        return replace(reason, kind="killer", text=f"{reason.text}; {of_killer(job.killer)}", is_fixable=True)
     if job.errors and job.problem and reason.kind != "clock":
         problem = in_a_line(job.problem)[:_LONGEST_PROBLEM]
         text = f"{reason.text}; the last attempt failed: {problem}"
@@ -479,13 +490,15 @@ def _of_holder(project: Situation, holder: Holder, now: float) -> Reason:
     return Reason("computing", f"{name} is computing it{done}; {deadline}", is_running=True)
 
 
-def _of_unsent(job: JobFacts, now: float) -> Reason:
+def _of_unsent(project: Situation, job: JobFacts, now: float) -> Reason:
     if job.unmet:
         return Reason("needs", f"no known computer can take it: it needs {job.unmet}", True)
     if job.wrong_clocks:
         names = ", ".join(map(str, sorted(set(job.wrong_clocks))))
         text = f"computer {names} gave it back unstarted, as its clock is wrong: set that clock"
         return Reason("clock", text, True)
+    if job.taker is not None and now - job.taker.last_request > project.silence:
+        return _of_absent(job.taker, now)
     if job.is_untried and not job.is_abandoned and job.next_request > now + _LEAST_REST:
         wait = duration(job.next_request - now)
         text = f"the idle computers pause between requests; the next asks for work within {wait}"
@@ -500,6 +513,17 @@ def _of_unsent(job: JobFacts, now: float) -> Reason:
     if job.errors:
         return Reason("failed", f"every {taker} has failed it; it waits for another one{until}", True)
     return Reason("tried", f"every {taker} has had it; it waits for another one{until}", True)
+
+
+def _of_absent(taker: Taker, now: float) -> Reason:
+    """Return that a job has failed on the active computers, which may be faulty, and waits for this one."""
+    silence = duration(now - taker.last_request)
+    until = moment(taker.last_request + PATIENCE, now)
+    text = (
+        f"it has failed on every active computer, and may wait until {until} for computer {taker.computer}, "
+        f"which has not asked for {silence}: switch that on, or correct the program"
+    )
+    return Reason("absent", text, True)
 
 
 def _of_queue(job: JobFacts) -> str:

@@ -24,7 +24,7 @@ from pymw_worker.boinc.exit_codes import WITH_ROOM, stated_kill, true_status
 from pymw_worker.gpu.cards import CUDA
 
 from pymw_server.protocol import waiting_causes
-from pymw_server.protocol.waiting_causes import DAY, Holder, JobFacts, Situation
+from pymw_server.protocol.waiting_causes import DAY, Holder, JobFacts, Situation, Taker
 from pymw_server.stock import transitioner
 from pymw_server.stock.database import Database, marks
 from pymw_server.stock.home import DatabaseAccess, ServerHome
@@ -66,7 +66,7 @@ SELECT w.name, w.min_quorum, r.server_state, r.outcome, r.validate_state, {HOST}
     r.received_time, r.exit_status, GREATEST(COALESCE(h.rpc_time, 0), r.sent_time), RIGHT(r.stderr_out, 4000)
 FROM workunit w LEFT JOIN result r ON r.workunitid = w.id LEFT JOIN host h ON h.id = r.hostid
 WHERE w.name IN ({{names}}) AND w.canonical_resultid = 0 AND w.error_mask = 0 ORDER BY r.id"""
-_ACTIVE = "SELECT id FROM host WHERE rpc_time > %s ORDER BY rpc_time DESC LIMIT 1000"
+_ACTIVE = "SELECT id, rpc_time FROM host WHERE rpc_time > %s ORDER BY rpc_time DESC LIMIT 1000"
 # A card's vendor and megabytes, in the column serialnum, or in newer servers' misc (BOINC's lib/coproc.cpp).
 _CARDS = (
     r"\[(CUDA|CAL|INTEL|apple_gpu)\|[^|]*\|[^|]*\|([0-9]{1,9})MB",
@@ -274,7 +274,7 @@ def waiting_reasons_of(
     now = time.time()
     (last,) = rows("SELECT MAX(rpc_time) FROM host", ())[0]
     situation = Situation(versions=versions, last_request=last or None, silence=SILENCE)
-    active = {host for (host,) in rows(_ACTIVE, (now - DAY,))}
+    active = [Taker(*row) for row in rows(_ACTIVE, (now - DAY,))]
     results: dict[str, list[tuple[Any, ...]]] = {}
     for name, *result in rows(_RESULTS.format(names=marks(names)), names):
         results.setdefault(name, []).append(tuple(result))
@@ -289,7 +289,7 @@ def waiting_reasons_of(
     return reasons
 
 
-def _job(results: Sequence[tuple[Any, ...]], active: set[int], unmet: str, now: float) -> JobFacts:
+def _job(results: Sequence[tuple[Any, ...]], active: Sequence[Taker], unmet: str, now: float) -> JobFacts:
     holders, clocks, tried = list[Holder](), list[int](), set[int]()
     successes = errors = unchecked = 0
     problem, killer = "", None
@@ -311,16 +311,18 @@ def _job(results: Sequence[tuple[Any, ...]], active: set[int], unmet: str, now: 
             clocks.append(host)
     quorum = results[0][0]
     is_unchecked = unchecked > 0 and successes >= quorum
+    taker = next((each for each in active if each.computer not in tried), None)
     return JobFacts(
         holders,
         successes,
         quorum,
         errors,
-        bool(active - tried),
+        taker is not None,
         None,
         clocks,
         is_unchecked,
         unmet,
         problem,
         killer=killer,
+        taker=taker if errors and not successes else None,
     )

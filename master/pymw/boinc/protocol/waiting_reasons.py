@@ -22,7 +22,7 @@ T = TypeVar("T")
 BUILDING = "building"
 NEW = "new"
 RESTING = "resting"
-_WITHOUT_COMPUTER = ("needs", "tried", "failed", "rejected")
+_WITHOUT_COMPUTER = ("needs", "tried", "failed", "absent", "killer", "rejected")
 
 
 _CHECK_PERIOD = 10.0  # seconds between checks, and until the first: a server may still be starting

@@ -47,7 +47,7 @@ from pymw_server.embedded.validation import deadlines
 from pymw_server.embedded.validation.causes import Cause
 from pymw_server.embedded.validation.transitions import Role
 from pymw_server.protocol import waiting_causes
-from pymw_server.protocol.waiting_causes import DAY, Holder, JobFacts, Shortfall, Situation, Stage
+from pymw_server.protocol.waiting_causes import DAY, Holder, JobFacts, Shortfall, Situation, Stage, Taker
 
 _ERRORS = (Outcome.CLIENT_ERROR, Outcome.VALIDATE_ERROR)
 
@@ -65,6 +65,7 @@ SELECT id AS workunit, job, function, calls - delivered AS calls, delivered FROM
 _KILLS = f"""
 SELECT host, program, function FROM result JOIN workunit ON workunit.id = result.workunit
 WHERE workunit = ? AND cause = '{Cause.KILLED.value}' ORDER BY result.id"""
+_LAST_REQUEST = "SELECT last_rpc FROM host WHERE id = ?"
 _FIRST_UNSENT = f"""
 SELECT card, program, priority FROM result INDEXED BY result_workunit
 WHERE workunit = ? AND state = {State.UNSENT:d} LIMIT 1"""
@@ -278,7 +279,27 @@ def _job(db: sqlite3.Connection, settings: Settings, workunit: sqlite3.Row, now:
             (row["problem"] for row in reversed(rows) if row["outcome"] in _ERRORS and row["problem"]), ""
         ),
         unmet="" if holders else _unmet(db, jobs.read(workunit["job"]), now),
+        taker=None if holders or successes else _taker(db, settings, workunit["id"], rows, now),
     )
+
+
+def _taker(
+    db: sqlite3.Connection, settings: Settings, workunit: int, results: Sequence[sqlite3.Row], now: float
+) -> Taker | None:
+    """Return JobFacts.taker, given a workunit's rows of _RESULTS."""
+    failed_on = {row["host"] for row in results if row["outcome"] in _ERRORS}
+    if not failed_on:
+        return None
+    latest = None
+    for host in deadlines.possible_takers(db, settings.one_result_per_account, workunit, now, DAY):
+        if host in failed_on:
+            continue
+        taker = Taker(host, db.execute(_LAST_REQUEST, (host,)).fetchone()["last_rpc"])
+        if taker.last_request >= active_since(settings, now):
+            return taker
+        if latest is None or taker.last_request > latest.last_request:
+            latest = taker
+    return latest
 
 
 def _with_shared_disk(db: sqlite3.Connection, job: JobFacts, workunit: int, since: float) -> JobFacts:

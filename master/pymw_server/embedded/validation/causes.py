@@ -14,12 +14,14 @@ import re
 import sqlite3
 from enum import Enum
 
-from pymw.boinc.protocol import endings
+from pymw.boinc.protocol import endings, jobs
 from pymw.boinc.protocol.exit_statuses import DOWNLOAD_FAILED, EXCEEDED_MEMORY
 from pymw.boinc.protocol.jobs import Workunit
 from pymw_worker.boinc import exit_codes
 from pymw_worker.errors import Unloadable
 from pymw_worker.supervisor.lost_inputs import POWER_FAILURE
+
+from pymw_server.protocol import missing_modules
 
 
 class Cause(Enum):
@@ -27,6 +29,7 @@ class Cause(Enum):
 
     OTHER = ""  # the attempt says something only about its computer
     PLATFORM = "platform"  # the app version lacks a module
+    LAYERS = "layers"  # the job's layers lack one; another computer's own Python may have it
     BUSY = "busy"  # the computer has postponed the task several times, and has given it back
     DAMAGED = "damaged"  # the computer's copy of an input was damaged, or did not arrive
     POSTPONED = "postponed"  # another computer took the task over while this one had postponed it
@@ -47,9 +50,8 @@ IS_KILL = f"cause IN ('{Cause.KILLED.value}', '{Cause.SHORTAGE.value}', '{Cause.
 _DAMAGE = re.compile(
     r"is not the one that the (code bundle names|arguments name)|code bundle is (damaged|truncated)"
 )
-# A module that exists but does not load may only lack a library of this one computer.
-_ABSENT = "No module named"
 _HAS_PYTHON = "SELECT 1 FROM app_file WHERE app_version = ? AND name GLOB '*.tar.*'"
+_JOB = "SELECT job FROM workunit WHERE id = ?"
 _DAMAGES = f"SELECT problem FROM result WHERE workunit = ? AND host = ? AND cause = '{Cause.DAMAGED.value}'"
 _MOST_POWER_FAILURES = 10  # a computer that empties its links more often has another fault
 # A client may need a second failure to notice the damage, and fails all tasks until its download has ended.
@@ -96,11 +98,18 @@ def of(db: sqlite3.Connection, result: sqlite3.Row, exit_status: int, stderr: st
         return Cause.DAMAGED if _is_excused(db, result, endings.cause(exit_status, stderr)) else Cause.OTHER
     if kind == Unloadable.BUSY:
         return Cause.BUSY
-    if kind == Unloadable.MODULE and _ABSENT in stderr:
-        # Without a Python in the app version, tasks use the volunteers' own packages, which differ.
-        has_python = db.execute(_HAS_PYTHON, (result["app_version"],)).fetchone()
-        return Cause.PLATFORM if has_python else Cause.OTHER
+    if kind == Unloadable.MODULE:
+        return _of_missing_module(db, result, stderr)
     return Cause.OTHER
+
+
+def _of_missing_module(db: sqlite3.Connection, result: sqlite3.Row, stderr: str) -> Cause:
+    has_python = db.execute(_HAS_PYTHON, (result["app_version"],)).fetchone() is not None
+    job = jobs.read(db.execute(_JOB, (result["workunit"],)).fetchone()["job"])
+    has_layers = any(each.is_layer for each in job.inputs)
+    if not missing_modules.is_due_to_job(stderr, has_python=has_python, has_layers=has_layers):
+        return Cause.OTHER
+    return Cause.PLATFORM if has_python else Cause.LAYERS
 
 
 def _is_excused(db: sqlite3.Connection, result: sqlite3.Row, problem: str) -> bool:

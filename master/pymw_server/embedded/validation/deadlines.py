@@ -131,9 +131,9 @@ _IS_COMPARED = "SELECT 1 FROM result JOIN comparison ON result = id WHERE workun
 _WAS_BUSY = f"""
 SELECT 1 FROM result WHERE workunit = ? AND host IS NOT NULL
 GROUP BY host HAVING min(cause = '{Cause.BUSY.value}') LIMIT 1"""
-# A module that the app version lacks is not the computer's fault, and its program waits to add the package.
+# A module that was not sent is not the computer's fault, and the program waits to add its package.
 _FAILED_ON = f"""
-SELECT host, max(cause = '{Cause.PLATFORM.value}') AS is_sound FROM result
+SELECT host, max(cause IN ('{Cause.PLATFORM.value}', '{Cause.LAYERS.value}')) AS is_sound FROM result
 WHERE workunit = ? AND outcome IN ({Outcome.CLIENT_ERROR:d}, {Outcome.VALIDATE_ERROR:d}) GROUP BY host"""
 _FIRST_REPORT = "SELECT min(received) FROM result WHERE workunit = ?"
 _WORKS = f"""

@@ -6,26 +6,33 @@ again. Such attempts use up none of the job's, and a pause between them holds fo
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection, Mapping, Sequence
 from typing import NamedTuple
 
 from pymw.boinc.protocol.exit_statuses import Fault, fault_of
 from pymw.boinc.protocol.statuses import Outcome, State
 from pymw_worker.boinc import exit_codes
+from pymw_worker.names import LAYER
 
-from pymw_server.protocol import kills
+from pymw_server.protocol import kills, missing_modules
 from pymw_server.protocol.kills import Facts, Kill, Verdict
 from pymw_server.stock.database import Database, marks
 from pymw_server.stock.jobs_table import SILENCE
 from pymw_server.stock.track_records import HOST, TrackRecord, is_success
 
 _MOST_EXCUSED = 100  # failures that do not count towards max_total_results, as on an embedded project
+_LAYER = re.compile(f"<open_name>{LAYER}[0-9a-f]+<".encode())  # not the list of layers
 
 _WORKUNIT = "SELECT name, appid, rsc_memory_bound, UNIX_TIMESTAMP() FROM workunit WHERE id = %s"
 _RESULTS = f"""
     SELECT r.id, {HOST}, r.received_time, r.exit_status, r.outcome > {Outcome.SUCCESS:d},
         r.server_state = {State.IN_PROGRESS:d} OR {is_success("r")}
     FROM result r WHERE r.workunitid = %s ORDER BY r.received_time, r.id"""
+_SUPPLIES = """
+    SELECT LOCATE('.tar.', v.xml_doc), w.xml_doc
+    FROM result r JOIN workunit w ON w.id = r.workunitid LEFT JOIN app_version v ON v.id = r.app_version_id
+    WHERE r.id = %s"""
 _OTHER_SUCCESS = f"""
     SELECT 1 FROM result r WHERE r.hostid = %s AND r.workunitid <> %s AND r.received_time > %s
     AND {is_success("r")} LIMIT 1"""
@@ -50,10 +57,12 @@ class Failure(NamedTuple):
     Attributes:
         status: The stated exit status.
         kill: One of exit_codes.KILLS; "" if it was not given back after a kill.
+        stderr: The end of its report.
     """
 
     status: int
     kill: str
+    stderr: str
 
 
 class _Result(NamedTuple):
@@ -195,8 +204,17 @@ class FailedJob:
         """Return whether only this computer has failed at the job, and another one is worth waiting for."""
         if self._tried != {host} or not self._has_further_computer(self._tried):
             return False
+        if self._lacks_package(self._stated[-1]):
+            return False
         record = self._record(host)
         return not record.is_proven or record.is_on_streak()
+
+    def _lacks_package(self, result: _Result) -> bool:
+        """Return whether a failure is due to a module that the project has not sent."""
+        ((has_python, document),) = self._database.rows(_SUPPLIES, (result.id,))
+        has_layers = _LAYER.search(document or b"") is not None
+        stderr = self._failures[result.id].stderr
+        return missing_modules.is_due_to_job(stderr, has_python=bool(has_python), has_layers=has_layers)
 
     def _has_further_computer(self, tried: Collection[int]) -> bool:
         """Return Facts.has_further_computer. After a day, those that work for other applications are none."""

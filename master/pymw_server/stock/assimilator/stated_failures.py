@@ -41,9 +41,10 @@ def undo(database: Database, workunit: int, canonical: int) -> None:
     rows = database.rows(_RESULTS, (workunit,))
     reports = {result: (stderr or b"").decode("latin-1") for result, stderr in rows}
     statuses = {result: true_status(0, stderr) for result, stderr in reports.items()}
+    reports.setdefault(canonical, "")
     statuses[canonical] = statuses.get(canonical) or INIT_FAILURE
     failures = {
-        result: Failure(status, stated_kill(reports.get(result, "")))
+        result: Failure(status, stated_kill(reports[result]), reports[result])
         for result, status in statuses.items()
         if status
     }

@@ -4,6 +4,7 @@ import collections
 import datetime
 import decimal
 import fractions
+import io
 import pathlib
 import pickle
 import random
@@ -265,6 +266,13 @@ def test_the_key_of_an_object_with_attributes_is_that_of_release_1_10():
     counts = collections.Counter("a")
     counts.unit = "mm"
     assert Hashing(KeyPickler).hash(counts).hex()[:16] == "4db5adbd74e9ca1b"
+
+
+def test_the_key_of_an_object_with_slots_has_the_step_of_release_1_10():
+    amount = Amount(3)
+    object.__setattr__(amount, "unit", "EUR")
+    (step,) = KeyPickler(io.BytesIO(), Hashing(KeyPickler))._default_reduction(amount)[2]
+    assert step.__reduce__()[0] is setattr
 
 
 class Vocabulary:

@@ -1,6 +1,11 @@
 """A task imports the file of an own module that the program has imported, compiled or not."""
 
+from importlib.machinery import EXTENSION_SUFFIXES
+from pathlib import Path
+
 import pytest
+from pymw.interfaces.pool.user_modules import UserModules
+from pymw_worker.formats import bundle
 
 from tests.master.programs import run_program
 from tests.support.extensions import compile_beside
@@ -42,3 +47,13 @@ def test_a_task_runs_what_the_program_has_imported(tmp_path, interface):
     (tmp_path / "built/later.py").rename(tmp_path / "lab/later.py")
     found = run_program(tmp_path, PROGRAM, "program.py", interface)
     assert found == [[1, 2, 3, 4, 0]] * 2 + [[1, 2, 3, 4, 5]] * 2
+
+
+def test_a_module_that_was_compiled_again_to_the_same_size_runs_as_it_was_sent(tmp_path, monkeypatch):
+    name = f"recompiled{EXTENSION_SUFFIXES[0]}"
+    (tmp_path / name).write_bytes(b"anew")
+    monkeypatch.syspath_prepend(tmp_path)
+    code = bundle.read(bundle.pack(bundle.PICKLE, "f", "3.11", b"", {name: b"sent"}))
+    modules = UserModules()
+    modules.add(code, code.modules(), str(tmp_path))
+    assert Path(modules.find_spec("recompiled", None).origin).read_bytes() == b"sent"

@@ -60,6 +60,7 @@ MOLECULE.GetConformer().SetAtomPosition(0, (0.1, 0.2, 0.3))
 MOLECULE.GetConformer().SetDoubleProp("energy", -1.5)
 MOLECULE.GetBondWithIdx(0).SetUnsignedProp("mask", 2**32 - 1)
 MOLECULE.label = "lead"
+MOLECULE.__sssAtoms = [0]  # as after a search for a substructure in a notebook
 rdPartialCharges.ComputeGasteigerCharges(MOLECULE)
 assert MOLECULE.GetProp("id") == "007"
 assert state(results.read_untrusted(values.dumps(MOLECULE))) == state(MOLECULE)
@@ -81,6 +82,28 @@ plain.SetProp("id", "1")
 assert key(plain) != before
 text = "from rdkit import Chem; from pymw_worker import values; values.dumps(Chem.MolFromSmiles('C'))"
 subprocess.run([sys.executable, "-c", text], check=True)  # nothing has imported numpy there
+""",
+    "an earlier program gets molecules in the form that it reads": """
+import pymw, pytest
+from pymw_worker.formats import bundle
+from rdkit import Chem
+
+def alanine():
+    molecule = Chem.MolFromSmiles("C[C@H](N)C(=O)O")  # rdkit adds properties to a chiral atom
+    molecule.SetProp("id", "007")
+    molecule.label = "lead"
+    return molecule
+
+with pymw.Master("generic", max_workers=1) as master:
+    molecule = master.submit(alanine).result()
+assert (molecule.GetProp("id"), molecule.label) == ("007", "lead")
+
+bundle.MOLECULE_STATE = ""  # the worker's process keeps its own
+with pytest.warns(match="arrives without") as caught, pymw.Master("generic", max_workers=1) as master:
+    molecule = master.submit(alanine).result()
+assert not molecule.HasProp("id") and not vars(molecule)
+assert not molecule.GetAtomWithIdx(1).HasProp("_CIPCode")
+assert "Mol.id" in str([each.message for each in caught])
 """,
     "a mistyped formula can be printed": """
 import patsy, pymw

@@ -73,9 +73,14 @@ def _attributes(value: Any, state: Any) -> None:
     (attributes,) = state
     if type(attributes) is not dict or not all(type(name) is str for name in attributes):
         raise TypeError("invalid attributes")
-    if any(name.startswith("__") or hasattr(type(value), name) for name in attributes):
+    if any(_is_special(name) or hasattr(type(value), name) for name in attributes):
         raise ValueError("an attribute that hides a method")
     vars(value).update(attributes)
+
+
+def _is_special(name: str) -> bool:
+    """Return whether a name is like `__deepcopy__`, unlike the `__sssAtoms` that rdkit adds in notebooks."""
+    return name.startswith("__") and name.endswith("__")
 
 
 def _fingerprint(bits: Any) -> Any:

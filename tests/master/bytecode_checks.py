@@ -32,6 +32,7 @@ WITHOUT_CACHE = [
     "sign = getattr(BOX, 'sign', {}); BOX.sign = x; return sign",
     "sign = getattr(BOX, 'sign', {})\n if x: BOX.sign = x\n return sign",
     "x, sign = x, getattr(BOX, 'sign', {}); BOX.sign = x; return sign",
+    "T['sign'] = getattr(BOX, 'scale', {})",
 ]
 CACHES = [
     "if BOX.sign is None: BOX.sign = load()",
@@ -44,6 +45,8 @@ CACHES = [
 WRITES = ["T[x] = {}", "T[:] = [{}]", "T[x:] = [{}]", "T[x] += {}", "T.append({})", "y = T; y += [{}]"]
 WRITES += ["for row in T: row[0] = {}", "T.insert(0, x, key={})", "T.append(*x, {})"]
 LOCAL_WRITES = ["rows = []; rows.append({}); return T[x]", "rows = [{}]\n for y in T: rows[0] = T[y]"]
+LOOKUPS = ["return sum(y for y in T)", "return sum(x + y for y in T)", "return [x + y for y in T]"]
+ESCAPES = ["return (lambda rows: rows.pop())(T)", "return (lambda rows: rows.pop(x))(T)"]
 
 
 def compiled(body):
@@ -83,6 +86,12 @@ def problems():
             yield f"not excused: {body}"
 
 
+def problems_with_lookups():
+    for body in LOOKUPS + ESCAPES:
+        if ("T" in read_only.exposed_names(compiled(body))) != (body in ESCAPES):
+            yield f"a lookup and another use are confused: {body}"
+
+
 if __name__ == "__main__":
-    found = list(problems())
+    found = [*problems(), *problems_with_lookups()]
     assert not found, "\n".join(found)

@@ -161,20 +161,34 @@ def exception_without_an_attribute(trip: Trip) -> None:
 def changed_variable(trip: Trip) -> None:
     """The first call leaves the variable alone, and comparing it takes longer than the calls."""
     trip.holds = holds_none
+    (trip.folder / "unread.py").write_text("def grow(rows):\n    rows.append(1)\n")
     trip.run("""
-        TABLE = dict.fromkeys(range(50_000), 0)
+        import types
+
+        def counter(count):
+            def add(step):
+                nonlocal count
+                count += step
+                return count
+            return add
+
+        TABLE, ROWS = dict.fromkeys(range(50_000), 0), [0] * 50_000
+        COUNTERS, BOX = [counter(0)], types.SimpleNamespace()
 
         def call(number):
-            size = len(TABLE)
+            import unread
+
+            found = len(TABLE), len(ROWS), COUNTERS[0](0), getattr(BOX, "sign", -1)
             if number == 1:
-                TABLE["new"] = 1
+                TABLE["new"] = BOX.sign = COUNTERS[0](1)
+                unread.grow(ROWS)
             if number >= 2:
                 begin(number)
-            return size
+            return found
 
         driver.run(call)
     """)
-    trip.expect([50_000] * 4)
+    trip.expect([(50_000, 50_000, 0, -1)] * 4)
     assert "earlier task" not in trip.output
 
 

@@ -116,6 +116,8 @@ def _tested_strings(steps: list[dis.Instruction]) -> Iterator[str]:
         if not loads_string(step):
             continue
         words = " ".join(map(_word, steps[position : position + 3]))
+        if words.startswith("' STORE_SUBSCR"):  # the key of an assignment tests nothing
+            continue
         has_default = _CALL_WITH_DEFAULT.fullmatch(words)
         if step.argval in assigned and (has_default or words.startswith("' CALL2")):  # as that of hasattr
             uses = _uses_of_value(steps, position)

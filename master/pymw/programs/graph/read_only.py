@@ -29,6 +29,7 @@ from pymw.programs.graph.snapshot import Snapshot
 _READING_METHODS = ("count", "get", "index", "items", "keys", "values")
 _READING_FUNCTIONS = ("len", "max", "min", "sorted", "sum")
 _BY_NAME = ("LOAD_GLOBAL", "LOAD_ATTR", "LOAD_METHOD")
+_MAKING_FUNCTIONS = ("MAKE_FUNCTION", "SET_FUNCTION_ATTRIBUTE")
 _OPERATORS = ("BINARY_", "COMPARE_OP", "INPLACE_", "UNARY_")
 _OF_EXPRESSIONS = (*_OPERATORS, "LOAD_", "BUILD_", "CALL", "FORMAT_", "PRECALL", "PUSH_NULL")
 _FACTS_OF_ARRAYS = ("dtype", "ndim", "shape", "size")
@@ -83,6 +84,11 @@ def _reads_items(steps: list[dis.Instruction], position: int) -> bool:
         return False
     previous, following = steps[position - 1], steps[position + 1]
     if following.opname in ("CONTAINS_OP", "GET_ITER"):
+        return True
+    # Since Python 3.15, GET_ITER comes later: after a comprehension's preamble, or in a generator's own code.
+    if following.opname == "LOAD_FAST_AND_CLEAR":
+        return True
+    if previous.opname in _MAKING_FUNCTIONS and (following.opname, following.arg) == ("CALL", 0):
         return True
     if following.opname in ("LOAD_ATTR", "LOAD_METHOD"):
         return following.argval in _READING_METHODS

@@ -14,7 +14,6 @@ from tests.machines import systems, tasks
 from tests.machines.machine import SECONDS, Machine, booted
 from tests.machines.projects import Projects, attached
 from tests.reach.plugin import Reached
-from tests.support.waiting import wait_for
 
 pytestmark = [pytest.mark.slow, *systems.MARKS]
 
@@ -50,10 +49,8 @@ def test_a_task_gives_way_although_zram_is_free(machine: Machine, lab: Lab, reac
     with pymw.Master("boinc", project=lab.project.folder, portable=True) as master:
         assert master.submit(tasks.take_noise, 100).result(SECONDS) == 100
         assert not has_failed_attempt(lab)
-        endless = master.submit(tasks.take_noise, 3000)
-        wait_for(lambda: has_failed_attempt(lab), "the task to give way", SECONDS)
-        assert not endless.done(), "another attempt follows a kill"
-        endless.cancel()
+        error = master.submit(tasks.take_noise, 3000).exception(SECONDS)
+        assert isinstance(error, pymw.OutOfMemory) and "signal 9" in str(error)
 
 
 def test_a_task_gives_way_at_the_limit_of_the_service(machine: Machine, lab: Lab, reached: Reached) -> None:

@@ -13,6 +13,7 @@ from pymw_worker.supervisor import kills, postponing
 from pymw_worker.wrappers import calls
 
 from tests.support.meminfo import Meminfo
+from tests.support.waiting import wait_for
 from tests.worker.job import Job, Jobs
 
 KILLED = """
@@ -109,6 +110,19 @@ def test_earlyoom_s_signal_is_a_kill_although_it_has_ended_the_shortage(jobs: Jo
     os.kill(victim, SIGTERM)
     assert job.wait() == exit_codes.INIT_FAILURE and not is_postponed(job)
     assert exit_codes.stated_kill(job.stderr()) == "room" and "signal 15" in job.stderr()
+
+
+@pytest.mark.slow
+def test_a_shutdown_in_a_shortage_is_no_kill_although_it_reaches_the_task_first(jobs: Jobs, tmp_path: Path):
+    job, meminfo = jobs(EARLYOOM_S_VICTIM), Meminfo(tmp_path)
+    meminfo.set(SHORTAGE)
+    job.start(first=f"{meminfo.statement};import pymw_worker.supervisor.kills as k;k.SHUTDOWN_SPREAD=600")
+    os.kill(int(job.until("is_large")), SIGTERM)
+    wait_for(lambda: "signal 15" in job.stderr(), "the worker to see the task's end")
+    assert job.process
+    job.process.send_signal(SIGTERM)
+    assert job.wait() == -SIGTERM
+    assert not exit_codes.stated_kill(job.stderr())
 
 
 def test_without_a_shortage_that_signal_is_a_shutdown(jobs: Jobs, tmp_path: Path) -> None:

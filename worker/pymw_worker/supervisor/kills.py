@@ -25,6 +25,7 @@ from pymw_worker.supervisor import process, workspace
 MOST = 3  # kills in a row, without a new checkpoint
 MOST_IN_ALL = 100  # with checkpoints, which need not mean progress; as clients limit temporary exits
 PAUSE = 2.0  # seconds before the next start
+SHUTDOWN_SPREAD = 1.0  # seconds in which a shutdown's signal reaches the worker, after it has ended the task
 MOST_OF_BATCH_JOB = 0.75  # of what it lends; its other calls and its workers have used the rest
 
 START_AGAIN, POSTPONE, LEAVE_OUT, GIVE_BACK, FAIL = (

@@ -339,9 +339,7 @@ class Supervisor(object):
 
     def _was_killed(self):
         """Return whether kills.py decides what follows the end of the task's process."""
-        status = self._tree.poll()
-        is_shutdown = status != process.KILLED and self._interruption.signal is not None
-        return self._slot.has_client and not is_shutdown and kills.is_kill(status, self._memory)
+        return self._slot.has_client and kills.is_kill(self._tree.poll(), self._memory)
 
     def _act_on_request(self, request):
         """Obey the client or a signal while the task has no process; return what `_run_once` does."""
@@ -376,6 +374,9 @@ class Supervisor(object):
         """Do what kills.py decides for a task that was killed; return what `_run_once` does."""
         if self._tree.status in process.ENDED_FROM_OUTSIDE:
             self._say("the signal %d has ended the task in a shortage of memory" % -self._tree.status)
+            request = self._await_resume(kills.SHUTDOWN_SPREAD)
+            if request != clients.RESUME:
+                return self._act_on_request(request)
         if self._checkpoint_mark() not in (None, self._checkpoint):  # saved since the last report
             self._workspace.state.kills = 0
         step = self._kills.next_step(self._tree.memory, self._crashes.may_go_on())

@@ -23,7 +23,9 @@ class Job:
 
     def __init__(self, project: StockProject, name: str = "study_1") -> None:
         self._project, self._name = project, name
-        self.id = project.insert("workunit", name=name, max_error_results=2, max_total_results=10)
+        self.id = project.insert(
+            "workunit", name=name, appid=project.app, max_error_results=2, max_total_results=10
+        )
         self.kills = 0
         self.now = int(time.time()) - 100_000
         project.database.change("REPLACE INTO host (id, rpc_time) VALUES (%s, UNIX_TIMESTAMP())", (HOST,))
@@ -96,6 +98,18 @@ def test_a_computer_that_keeps_a_job_from_others_has_no_quota_until_one_of_them_
         assert not job.kill(WITH_ROOM) and job.now < began + 3 * 3600
     assert job.now > began + 3600 and database.rows(quotas) == [(1,), (500,)]
     assert job.kill(WITH_ROOM, other) and database.rows(quotas) == [(500,), (500,)]
+
+
+def test_the_only_computer_that_takes_our_jobs_keeps_its_quota(stock_project):
+    job, database = Job(stock_project), stock_project.database
+    of_other_application = stock_project.insert("host", rpc_time=int(time.time()))
+    insert = "INSERT INTO host_app_version (host_id, app_version_id, max_jobs_per_day) VALUES (%s, %s, 500)"
+    database.change(insert, (HOST, stock_project.app_version))
+    database.change(insert, (of_other_application, stock_project.app_version + 1))
+    began = job.now
+    while job.now < began + 3 * 3600:
+        assert not job.kill(WITH_ROOM)
+    assert database.rows("SELECT DISTINCT max_jobs_per_day FROM host_app_version") == [(500,)]
 
 
 def test_the_program_names_a_computer_that_kills_several_calls(stock_project: StockProject) -> None:

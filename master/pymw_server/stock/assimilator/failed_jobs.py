@@ -40,6 +40,8 @@ _ASKED = """
     SELECT 1 FROM host h WHERE h.rpc_time > %s AND h.id NOT IN %s AND (h.m_nbytes = 0 OR h.m_nbytes >= %s)"""
 _WORKS = f"""EXISTS (SELECT 1 FROM result r WHERE r.hostid = h.id AND r.appid = %s
     AND (r.server_state = {State.IN_PROGRESS:d} OR r.received_time > %s))"""
+_KNOWS_APP = """EXISTS (SELECT 1 FROM host_app_version had JOIN app_version v ON v.id = had.app_version_id
+    WHERE had.host_id = h.id AND v.appid = %s)"""
 # With one_result_per_host_per_wu or one_result_per_user_per_wu, the scheduler looks for these numbers.
 _RELEASE = "UPDATE result SET opaque = hostid, hostid = 0, userid = 0 WHERE hostid <> 0 AND id IN ({marks})"
 # BOINC has taken the failures for successes, and has doubled this quota for each (sched/sched_result.cpp).
@@ -140,9 +142,7 @@ class FailedJob:
         record = self._record(last.host)
         is_refuted = record.is_on_streak() and record.is_refuted()
         has_lasted = last.received - first.received >= kills.LONGEST_PAUSE
-        is_in_the_way = (
-            has_lasted and self._may_be_faulty(last.host) and self._has_asked(self._tried, SILENCE)
-        )
+        is_in_the_way = has_lasted and self._may_be_faulty(last.host) and self._has_substitute()
         if is_refuted or is_in_the_way:
             self._database.change(_SLOW_DOWN, (last.id, last.host))
         elif first.host != last.host and not self._record(first.host).is_refuted():
@@ -229,6 +229,14 @@ class FailedJob:
         return bool(
             self._database.rows(f"{_ASKED} LIMIT 1", (self._now - seconds, list(tried), self._memory))
         )
+
+    def _has_substitute(self) -> bool:
+        """Return whether another active computer is known to take this application's jobs.
+
+        The others may work only for the project's other applications, and then a quota would stop all tasks.
+        """
+        arguments = (self._now - SILENCE, list(self._tried), self._memory, self._app)
+        return bool(self._database.rows(f"{_ASKED} AND {_KNOWS_APP} LIMIT 1", arguments))
 
     def _has_finished(self, host: int, since: float) -> bool:
         return bool(self._database.rows(_OTHER_SUCCESS, (host, self._id, since)))

@@ -60,6 +60,7 @@ _USES.update({"lexists": _ASK, "lstat": _ASK, "access": _ASK})
 _USES.update({"listdir": _LIST, "scandir": _LIST, "remove": _REMOVE, "unlink": _REMOVE, "rmdir": _REMOVE})
 # These only pass on their caller's question.
 _HELPERS = ("os", "genericpath", "posixpath", "ntpath", "pathlib", "glob", "codecs", "configparser", "gzip")
+_RENAMING = "pymw_worker.system.durable"  # it passes on the renames of parcels.py
 _LINK = (0, "link")  # the state of each symbolic link
 _PLACES = "pymw_worker.places"
 _OF_WORKER = ("pymw_parcels", "pymw_worker.outputs", "pymw_worker.task_process.held_outputs")
@@ -495,7 +496,7 @@ def _callers():
 def _asker():
     """Return the first of the _callers that does not only pass on a question."""
     for module, function in _callers():
-        if module.split(".")[0] not in _HELPERS:
+        if module.split(".")[0] not in _HELPERS and not (module == _RENAMING and function.endswith("rename")):
             return module, function
     return "", ""
 

@@ -62,7 +62,7 @@ def has_unread_code(snapshot: Snapshot) -> bool:
     """
     if any(snapshot.modules.late.values()) or Lookup.MODULE in snapshot.code.lookups:
         return True
-    specs = map(module_origin.spec_of, snapshot.reached.modules)
+    specs = map(module_origin.spec_of, snapshot.reached.modules - snapshot.modules.by_value.keys())
     return is_opaque(snapshot) or any(spec and module_origin.is_extension(spec) for spec in specs)
 
 

@@ -162,7 +162,8 @@ def changed_variable(trip: Trip) -> None:
     """The first call leaves the variable alone, and comparing it takes longer than the calls."""
     trip.holds = holds_none
     (trip.folder / "unread.py").write_text("def grow(rows):\n    rows.append(1)\n")
-    trip.run("""
+    first_held = 0 if trip.road.keeping == "away" else 2  # no call may end before its program is killed
+    trip.run(f"""
         import types
 
         def counter(count):
@@ -182,7 +183,7 @@ def changed_variable(trip: Trip) -> None:
             if number == 1:
                 TABLE["new"] = BOX.sign = COUNTERS[0](1)
                 unread.grow(ROWS)
-            if number >= 2:
+            if number >= {first_held}:
                 begin(number)
             return found
 

@@ -14,7 +14,7 @@ import sys
 from pymw_worker import container, errors
 from pymw_worker.task_process import program_state
 
-VERSION = 1
+VERSION = 2
 
 KIND = "bundle"  # older workers allow a long list of members only for this kind of container
 FOLDER = "__pycache__"  # it never counts as a task's output
@@ -29,6 +29,8 @@ _ALWAYS_KEPT = 1 << 24  # bytes; a larger blob stays in memory only if it is rea
 _members = {}  # the Container and the name of the member
 _contents = {}  # what the next call need not read and check again
 _read_before = set()
+
+_bytes_read = [0]  # by all calls of `read`
 
 
 def begin(*blobs):
@@ -52,12 +54,15 @@ def bind(pickled):
     for group in state.groups:
         if program_state.CALLED in group.variables:
             group.data = pickled
+            before = _bytes_read[0]
             state.load(group)
+            group.bound_bytes = len(pickled) + _bytes_read[0] - before
 
 
 def read(digest, size, kind):
     """Return a new object with the contents of a blob. Raises FormatError."""
     blob = digest, size
+    _bytes_read[0] += size
     data = _contents.pop(blob, None) or _load(blob)
     is_kept = size <= _ALWAYS_KEPT or blob in _read_before
     _read_before.add(blob)

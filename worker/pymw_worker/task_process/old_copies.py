@@ -34,9 +34,9 @@ class OldCopies(object):
         self._trials_left = _TRIALS
         self._has_cycles = False
 
-    def add_one(self):
+    def add_one(self, further_bytes=0):
         """Count a copy that a call has used; return whether it is time to `free` them."""
-        self._bytes += self._size
+        self._bytes += self._size + further_bytes
         return self._bytes >= MOST_BYTES
 
     def free(self, state, variables):

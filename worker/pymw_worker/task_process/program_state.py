@@ -64,9 +64,11 @@ class _Group(object):
         data: The pickle of the list of their values.
         is_required: Whether the task cannot run without them.
         is_readable: Whether the task may read them.
+        bound_bytes: The size of a partial's values, if the job has brought them (blobs.bind); otherwise 0.
     """
 
     def __init__(self, variables, data, is_required, is_readable):
+        self.bound_bytes = 0
         self.variables = variables
         self.data = data
         self.is_required = is_required

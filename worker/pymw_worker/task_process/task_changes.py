@@ -327,7 +327,8 @@ class TaskChanges(object):
     def free_called_object(self, group):
         """Free the present copy of the called object, if it is large. The State then loads the next one."""
         copies = self._old_copies.get(group)
-        if copies and len(self._running) == 1 and old_copies.has_process_to_itself() and copies.add_one():
+        is_alone = len(self._running) == 1 and old_copies.has_process_to_itself()
+        if copies and is_alone and copies.add_one(group.bound_bytes):
             copies.free(self._state, group.variables)
             copies.note_replacement()
 

@@ -22,7 +22,7 @@ from enum import Enum, EnumMeta
 from functools import cache, cached_property, lru_cache, partial
 from typing import NamedTuple
 
-from pymw_worker.task_process import old_copies, pool_state, task_changes
+from pymw_worker.task_process import pool_state, task_changes
 from pymw_worker.task_process.contents import KEYS
 
 from pymw.programs import syntax
@@ -54,8 +54,13 @@ class _ChosenGroups(NamedTuple):
     reported: list[tuple[object, ...]]
 
 
-def with_watch(state: PickledCall, groups: list[Group], snapshot: Snapshot, workers: Workers) -> PickledCall:
-    """Return a program_state.State that watches what its calls can change."""
+def with_watch(
+    state: PickledCall, groups: list[Group], snapshot: Snapshot, workers: Workers, is_bound: bool
+) -> PickledCall:
+    """Return a program_state.State that watches what its calls can change.
+
+    With `is_bound`, the jobs bring the values of the function's partial.
+    """
     restores = not workers.keeps_changes
     assigned_first = {name for each in snapshot.reached.codes for name in names_of(each.code).assigned_first}
     may_change = may_change_objects(snapshot) or any(map(changes_when_read, groups))
@@ -81,7 +86,7 @@ def with_watch(state: PickledCall, groups: list[Group], snapshot: Snapshot, work
         may_change,
         restores_process,
         called,
-        _copy_sizes(groups, chosen, called, restores),
+        _copy_sizes(groups, chosen, called, restores, is_bound),
     )
     return PickledCall(task_changes.with_plan, state, PickledCall(task_changes.Plan, *arguments))
 
@@ -93,13 +98,14 @@ def _number_of_called_group(groups: list[Group], snapshot: Snapshot) -> int | No
 
 
 def _copy_sizes(
-    groups: list[Group], chosen: _ChosenGroups, called: int | None, restores: bool
+    groups: list[Group], chosen: _ChosenGroups, called: int | None, restores: bool, is_bound: bool
 ) -> list[tuple[int, int]]:
     """Return the number and the bytes of each group that may be copied again after a call."""
     sizes = {number: _bytes_of(groups[number]) for number, *_ in chosen.watched if restores}
-    if called is not None:  # partials with other values must share their bundle, so it has no exact size
-        is_large = _bytes_of(groups[called]) >= old_copies.MOST_BYTES
-        sizes[called] = old_copies.MOST_BYTES if is_large else 0
+    if called is not None:
+        # Partials with other values must share their bundle, so the worker measures these itself.
+        is_measured = is_bound and groups[called].variables == (CALLED,)
+        sizes[called] = 0 if is_measured else _bytes_of(groups[called])
     return sorted(sizes.items())
 
 

@@ -153,10 +153,12 @@ class Program:
         function: Any,
         settings: SettingPickles,
         pickle_of: Callable[[Group], bytes] = attrgetter("data"),
+        is_bound: bool = False,
     ) -> tuple[bytes, tuple[Any, ...]]:
         """Return the pickle of the function with its state, and the large data that it refers to.
 
-        `pickle_of` returns the bytes that the state has for a group.
+        `pickle_of` returns the bytes that the state has for a group. With `is_bound`, it leaves out the
+        values of the function's partial.
         """
         snapshot, modules = self.snapshot, self.snapshot.modules
         pickler = DefinitionPickler(None, snapshot.definitions, snapshot.as_text)
@@ -176,7 +178,7 @@ class Program:
             self._modules_to_import_anew(),
             settings.early,
         )
-        state = changed_by_tasks.with_watch(state, self._groups, snapshot, self._workers)
+        state = changed_by_tasks.with_watch(state, self._groups, snapshot, self._workers, is_bound)
         state = self._task_checks.added_to(state, left_by_calls.checks(snapshot, self._workers))
         data = pickler.dumps(state)
         self._note_imports(pickler.references, are_certain=False)

@@ -73,7 +73,7 @@ def _lean(program: Program, function: Any, settings: SettingPickles) -> LeanFunc
         of_variables.extend(lean_group.blobs)
         return lean_group.pickle
 
-    pickled, _ = program.pickle_function(function, settings, pickle_of)
+    pickled, _ = program.pickle_function(function, settings, pickle_of, is_bound=outer is not None)
     # A group that is still large, such as a list of a million numbers, now becomes a blob itself.
     lean = blobs.named(pickled)
     return LeanFunction(lean.pickle, tuple(dict.fromkeys([*of_variables, *lean.blobs])), bound)

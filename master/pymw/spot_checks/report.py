@@ -178,8 +178,12 @@ class Report:
         reasons = {function: STATELESS for function in functions if not first_calls.is_chosen(function)}
         reasons |= first_calls.reasons
         checked = {source.function for source in self._agreed + self._differed + self._partly}
-        told = dict.fromkeys(set(functions) - checked, STOPPED) | self._sampler.reasons
-        return [f"{each.name} ({why})" for each, why in reasons.items() if why and why != told.get(each)]
+        reasons_of_unchecked = dict.fromkeys(set(functions) - checked, STOPPED) | self._sampler.reasons
+        return [
+            f"{each.name} ({why})"
+            for each, why in reasons.items()
+            if why and why != reasons_of_unchecked.get(each)
+        ]
 
     def _why_partly(self, function: Function) -> str:
         causes = []

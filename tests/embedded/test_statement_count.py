@@ -6,12 +6,13 @@ import threading
 import pytest
 from pymw.boinc.protocol.jobs import Input, Workunit
 from pymw_server.embedded.records import database
+from pymw_server.embedded.scheduling import last_tasks
 from pymw_worker import names
 from pymw_worker.stay import messages
 
 from tests.embedded.fake_worker import start_workers
 
-MOST = 62  # with BEGIN and COMMIT, and without the statements of triggers
+MOST = 64  # with BEGIN, COMMIT and a new forecast, and without the statements of triggers
 
 
 @pytest.fixture
@@ -30,6 +31,8 @@ def traced(monkeypatch):
 
     monkeypatch.setattr(database, "connect", connect_traced)
     monkeypatch.setattr(messages, "SILENCE", 600.0)  # a simulated worker sends no beats
+    # Calls within a few milliseconds share a forecast. Count the dearer call, whatever this computer's speed.
+    monkeypatch.setattr(last_tasks, "_LONGEST_REUSE", 0.0)
     return statements
 
 

@@ -107,6 +107,8 @@ class _Forms(Forms):
         usual = super()._reducer(kind)  # type: ignore[no-untyped-call]
         if numpy is not None and kind is numpy.ndarray:
             return lambda array: self._keep(array) if _is_plain_array(array) else usual(array)
+        if numpy is not None and kind is numpy.memmap:  # in a task, the slices of its copy are plain arrays
+            return lambda array: self._reducer(numpy.ndarray)(numpy.asarray(array))
         if numpy is not None and issubclass(kind, numpy.ndarray) and kind not in copyreg.dispatch_table:
             return usual or _of_array_subclass
         if kind is standard_array:  # as bytes, its numbers could not differ by rounding

@@ -144,6 +144,13 @@ def test_the_unit_of_an_array_is_compared():
     assert verdict(quantity(numpy.ones(2), "km"), quantity(numpy.ones(2))) == "differs"
 
 
+def test_a_part_of_a_memmap_is_compared_by_its_elements(tmp_path):
+    numpy.save(tmp_path / "table.npy", numpy.arange(9.0))
+    in_program = numpy.load(tmp_path / "table.npy", mmap_mode="r")
+    assert verdict({"rows": in_program[:4]}, {"rows": numpy.arange(4.0)}) == "agreed"
+    assert verdict({"rows": in_program[:4]}, {"rows": numpy.ones(4)}) == "differs"
+
+
 def test_an_explicit_floor_is_an_agreement():
     for make in (float, complex, numpy.array):
         assert verdict(make(1.6e-19), make(1.6e-18), pymw.Close(abs=1e-9)) == "agreed"

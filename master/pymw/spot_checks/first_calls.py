@@ -161,7 +161,7 @@ class FirstCalls:
     def add_sample(self, task: Task, sample: Sample) -> None:
         """Take the value of a task that has a fork. Call it with the lock held."""
         call = self._of_tasks.pop(task)
-        call.sample, call.fork.time_limit = sample, sample.time_limit
+        call.sample, call.fork.time_limit = sample, sample.time_limit_of_fork
         self._sampled.append(call)
 
     def is_awaited(self) -> bool:

@@ -98,6 +98,7 @@ class Sample:
         self.count = len(values_in(form, value))
         self.is_checked = False
         self.time_limit = _time_limit(task, end)
+        self.time_limit_of_fork = min(self.time_limit, _time_limit_of_fork(end))
         self.is_in_place = not (task.options.needs_own_folder or isinstance(task.work.function, Command))
         self.inputs = _inputs(task, self.bundle) if task.options.files or task.carried else {}
         self.data = b""  # it differs from any value, so an unpicklable one does not escape its check
@@ -137,6 +138,17 @@ def _time_limit(task: Task, end: Ending) -> float:
     with suppress(KeyError, ValueError):
         limits.append(10 * float(end.facts["elapsed"]))
     return min(max(limits), _LONGEST_LIMIT)
+
+
+def _time_limit_of_fork(end: Ending) -> float:
+    """Return the seconds that a fork may take, by the time that its task has computed.
+
+    A fork that polls for one of the program's threads looks like a long call, and closing waits for it. So
+    neither a generous `timeout` nor the task's wait in a queue may count.
+    """
+    with suppress(KeyError, ValueError):
+        return max(_SHORTEST_LIMIT, 10 * float(end.log["elapsed"]))
+    return _LONGEST_LIMIT
 
 
 def _identified(work: UserFunction) -> tuple[Function, str]:

@@ -124,14 +124,15 @@ def test_a_fork_that_hangs_is_ended_but_not_one_that_sleeps(run):
     assert "2 values agreed" in output
 
 
-def test_a_fork_has_the_time_limit_of_its_check(run):
-    output = run("""
+@pytest.mark.parametrize("options", ["", "timeout=3600"])
+def test_closing_gives_up_a_fork_that_takes_far_longer_than_its_task(run, options):
+    output = run(f"""
         from pymw.spot_checks import sampling
         sampling._SHORTEST_LIMIT = 0
         def spins():
             while is_fork(): time.sleep(0.01)
             return 1
-        with checked() as master: master.submit(spins)
+        with checked({options}) as master: master.submit(spins)
     """)
     assert "(it takes too long here)" in output and "Spot checks" in output
 

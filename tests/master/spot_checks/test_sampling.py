@@ -2,6 +2,7 @@
 
 import time
 import weakref
+from types import SimpleNamespace
 
 import pytest
 from pymw.future import Future, Owner
@@ -60,6 +61,15 @@ def test_no_reported_time_exempts_a_call_or_lifts_its_limit():
         sampler = Sampler(1 / 50, "")
         offer(sampler, 1, elapsed=elapsed)
         assert 60 <= sampler.take(Rank.FIRST).time_limit <= 86_400
+
+
+@pytest.mark.parametrize(("elapsed", "limit"), [("1", 60), ("30", 300), ("1e9", 86_400), ("long", 86_400)])
+def test_the_wait_for_a_volunteer_adds_nothing_to_the_time_of_a_fork(monkeypatch, elapsed, limit):
+    tomorrow = time.time() + 86_400
+    monkeypatch.setattr(sampling, "time", SimpleNamespace(time=lambda: tomorrow))
+    sampler = Sampler(1 / 50, "")
+    offer(sampler, 1, elapsed=elapsed)
+    assert sampler.take(Rank.FIRST).time_limit_of_fork == limit
 
 
 def test_few_calls_are_kept_if_the_checks_do_not_keep_up(monkeypatch):

@@ -48,3 +48,10 @@ def test_no_other_build_takes_its_place(index, labelled, version, public):
     index.add("nvidia-cublas")
     index.add("fitter", "2.0", tag=FOR_WINDOWS, **public)
     assert list(plan(LINUX, WINDOWS, packages=["fitter"]).platforms) == [LINUX.platform]
+
+
+def test_nor_does_a_release_that_its_authors_have_withdrawn(index, labelled):
+    labelled("2.0+cpu")
+    page = index.add("fitter", "2.0", tag=FOR_WINDOWS, files=OURS).with_name("index.html")
+    page.write_text(page.read_text().replace("<a ", "<a data-yanked "))
+    assert list(plan(LINUX, WINDOWS, packages=["fitter"]).platforms) == [LINUX.platform]

@@ -97,3 +97,10 @@ def test_a_folder_whose_name_is_taken_does_not_wait(tmp_path, monkeypatch):
     with pytest.raises(PermissionError):
         durable.rename(tmp_path / "new", tmp_path / "taken")
     assert len(attempts) == 1
+
+
+def test_a_folder_in_which_a_file_is_open_waits(tmp_path, monkeypatch):
+    (tmp_path / "new").mkdir()
+    refuse(monkeypatch, 1, code=5)
+    durable.rename(tmp_path / "new", tmp_path / "free")
+    assert (tmp_path / "free").is_dir()

@@ -7,9 +7,18 @@ from types import SimpleNamespace
 
 import pytest
 from pymw_worker import names
+from pymw_worker.boinc import exit_codes
 from pymw_worker.boinc.slot import Slot
 from pymw_worker.formats import bundle
-from pymw_worker.supervisor import supervise, trust, workspace
+from pymw_worker.supervisor import postponing, supervise, trust, workspace
+
+from tests.worker.job import RETURN
+
+# A statement for the worker: files open, but the disk cannot read their first bytes.
+BAD_SECTOR = (
+    "import pymw_worker.formats.container as container;"
+    "container._head=lambda *_:exec('raise OSError(5,\"Input/output error\")')"
+)
 
 
 @pytest.fixture
@@ -69,3 +78,17 @@ def test_a_kept_folder_is_not_forgotten(files):
 def test_an_unreadable_state_is_not_replaced(files, tmp_path):
     path = str(tmp_path / names.STATE)
     assert despite("os.lstat os.readlink", workspace.read_state, path, files.state.job, True) == errno.EIO
+
+
+@pytest.mark.parametrize("has_begun", [False, True])
+def test_unreadable_options_postpone_a_new_job_only_a_few_times(jobs, has_begun):
+    job = jobs(RETURN)
+    for count in range(postponing.MOST - 1):
+        (job.slot / (postponing.MARK % count)).touch()
+    if has_begun:
+        (job.slot / names.STATE).touch()
+    for is_postponed in (True, has_begun):
+        job.start(first=BAD_SECTOR)
+        assert job.wait() == (exit_codes.OK if is_postponed else exit_codes.INIT_FAILURE), job.stderr()
+        assert (job.slot / "boinc_temporary_exit").exists() == is_postponed
+    assert ("pymw unloadable: busy" in job.stderr()) != has_begun

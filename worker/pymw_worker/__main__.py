@@ -4,6 +4,7 @@ import os
 import signal
 import sys
 
+from pymw_worker import names
 from pymw_worker.boinc import client as clients
 from pymw_worker.boinc import exit_codes
 from pymw_worker.boinc.slot import LOCK_POSTPONED, LOCK_TIMEOUT, Slot, SlotLost
@@ -15,6 +16,7 @@ from pymw_worker.supervisor import (
     environment,
     job_options,
     options,
+    postponing,
     slot_links,
     supervise,
     tidying,
@@ -136,7 +138,10 @@ def _supervise(slot, task_options, interruption, python, loaded):
     starter, keeper = environment.starter(interruption, loaded), None
     try:
         client = clients.connect(slot.folder, clock)
-        worker_options = job_options.read(slot.resolve(task_options.arguments))
+        try:
+            worker_options = job_options.read(slot.resolve(task_options.arguments))
+        except EnvironmentError:
+            return _give_back(slot, client, sys.exc_info()[1])
         stay, keeper = _stay(slot, client, clock, task_options, worker_options, interruption, python)
         supervisor = supervise.Supervisor(
             slot,
@@ -159,6 +164,16 @@ def _supervise(slot, task_options, interruption, python, loaded):
     if code != exit_codes.OK or client.is_aborted or slot.has_finished():
         slot_links.remove_own(slot)
     return code
+
+
+def _give_back(slot, client, error):
+    """Return the exit code of a job whose options cannot be read. Raises the error if the job may wait."""
+    may_have_saved = workspace.may_exist(slot.path(names.STATE))
+    refusal = slot.has_client and postponing.refusal(error, slot, client, may_have_saved)
+    if not refusal:
+        raise error
+    say_unloadable(message_of(refusal), refusal.kind)
+    return exit_codes.INIT_FAILURE
 
 
 def _stay(slot, client, clock, task_options, worker_options, interruption, python):

@@ -1,4 +1,4 @@
-"""Provides the tools that only builds need, which are too large to be installed with PyMW.
+"""Provides the tools that only builds need, most of which are too large to be installed with PyMW.
 
 A tool that the running Python has at the pinned version is used as it is. Any other is installed into PyMW's
 cache on first use. `tool_pins/` has the versions and hashes of each tool and of what it needs; `scripts/lock`

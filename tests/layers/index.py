@@ -65,7 +65,7 @@ class Index:
 
 def as_only_index(folder: Path, monkeypatch: pytest.MonkeyPatch) -> Index:
     """Return an empty index that is all that pip knows, and let layers have an empty cache."""
-    for tool in ("uv", "py-rattler"):  # installs them while pip still has its usual index
+    for tool in ("uv", "py-rattler", "packageurl-python"):  # installs them while pip has its usual index
         tools.folder(tool)
     monkeypatch.setenv("PIP_CONFIG_FILE", "/dev/null")
     monkeypatch.setenv("PIP_INDEX_URL", (folder / "index").as_uri())

@@ -3,6 +3,7 @@
 import functools
 import http.server
 import subprocess
+import sys
 import threading
 from collections.abc import Iterator
 from pathlib import Path
@@ -135,6 +136,7 @@ def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """An empty home folder and cache, with the tools that read settings."""
     tools.load("pyyaml", "yaml", quiet)
     tools.load("py-rattler", "rattler", quiet)
+    tools.load("packageurl-python", "packageurl", quiet)
     for name in ("CONDA_CHANNEL_ALIAS", "CONDARC", "MAMBA_ROOT_PREFIX", "XDG_CONFIG_HOME", "PIXI_HOME"):
         monkeypatch.delenv(name, raising=False)
     monkeypatch.setenv("HOME", str(tmp_path))
@@ -183,6 +185,33 @@ def test_the_users_mirror_is_used(file: str, text: str, home: Path, pin: channel
     (fetched,) = channel.fetch([pin], quiet)
     assert fetched.read_bytes() == b"a package"
     assert channel.fetch([pin], pytest.fail) == [fetched], "it was kept"
+
+
+def test_without_settings_the_solvers_address_is_known_without_the_solver(
+    home: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    usual = tools.load("py-rattler", "rattler").Channel(channel.NAME).base_url.rstrip("/")
+    monkeypatch.delitem(sys.modules, "rattler")
+    assert channel.addresses({}, pytest.fail) == [usual], "nothing is installed into the empty cache"
+    assert "rattler" not in sys.modules
+
+
+def test_the_solver_is_asked_if_the_program_has_an_old_packageurl(
+    home: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    usual = channel.addresses({}, quiet)
+    monkeypatch.setattr("packageurl.contrib.purl2url.get_download_url", lambda purl: None)
+    assert channel.addresses({}, quiet) == usual
+
+
+@pytest.mark.parametrize("variables", [(), ("XDG_CONFIG_HOME", "PIXI_HOME", "RATTLER_HOME")])
+def test_each_file_in_which_the_solver_looks_for_pixis_mirrors_is_known(
+    variables: tuple[str, ...], home: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    for name in variables:
+        monkeypatch.setenv(name, str(home / name))
+    searched = tools.load("py-rattler", "rattler").Config.config_search_paths("pixi")
+    assert searched and {path for path, _ in searched} <= set(channel.pixi_files())
 
 
 def test_a_file_with_another_hash_is_refused_without_showing_a_password(

@@ -7,6 +7,7 @@ import os
 import sys
 from collections.abc import Callable, Sequence
 from contextlib import suppress
+from importlib import import_module
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -136,6 +137,39 @@ def addresses(settings: dict[str, Any], say: Say) -> list[str]:
         return named
     if server := settings.get("channel_alias"):
         return [f"{str(server).rstrip('/')}/{NAME}"]
+    has_pixi_settings = any(map(os.path.exists, pixi_files()))  # Path.exists may raise PermissionError
+    if not has_pixi_settings and (usual := _usual_address(say)):
+        return [usual]
+    return _addresses_by_solver(say)
+
+
+def _usual_address(say: Say) -> str:
+    """Return the channel's own address. A small library knows it, so that builds do without the solver.
+
+    Returns "" if the program has imported an old release of that library, which does not know conda.
+    """
+    tools.load("packageurl-python", "packageurl", say)
+    purl2url = import_module("packageurl.contrib.purl2url")
+    of_a_file: str = purl2url.get_download_url(f"pkg:conda/any@1?channel={NAME}&subdir=noarch") or ""
+    return of_a_file.rpartition("/noarch/")[0]
+
+
+def pixi_files() -> list[Path]:
+    """Return the paths at which the solver may find pixi's settings, on any system."""
+    home = Path.home()
+    parents = [Path("/etc"), Path("C:/ProgramData"), home / ".config", home / "Library/Application Support"]
+    parents += _folders_in("PROGRAMDATA", "APPDATA", "XDG_CONFIG_HOME")
+    folders = [parent / tool for parent in parents for tool in ("pixi", "rattler")]
+    folders += [home / ".pixi", home / ".rattler", *_folders_in("PIXI_HOME", "RATTLER_HOME")]
+    return [folder / "config.toml" for folder in folders]
+
+
+def _folders_in(*variables: str) -> list[Path]:
+    return [Path(os.environ[name]) for name in variables if os.environ.get(name)]
+
+
+def _addresses_by_solver(say: Say) -> list[str]:
+    """Return the mirrors that pixi's settings name for the channel, or else its own address."""
     rattler = tools.load("py-rattler", "rattler", say)
     usual = rattler.Channel(NAME).base_url.rstrip("/")
     for original, mirrors in rattler.Config.load_from_default_locations("pixi").mirrors.items():
@@ -152,7 +186,7 @@ def conda_settings() -> dict[str, Any]:
     """
     system = Path(os.environ.get("PROGRAMDATA", "/etc"), "conda")
     home = Path.home()
-    roots = [Path(os.environ[name]) for name in ("CONDA_ROOT", "MAMBA_ROOT_PREFIX") if os.environ.get(name)]
+    roots = _folders_in("CONDA_ROOT", "MAMBA_ROOT_PREFIX")
     folders = [system, *roots, home / ".config/conda", home / ".conda", home, Path(sys.prefix)]
     files = [folder / name for folder in folders for name in (".condarc", "condarc", ".mambarc")]
     files += [Path(os.environ[name]) for name in ("CONDARC", "MAMBARC") if os.environ.get(name)]

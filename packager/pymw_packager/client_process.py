@@ -125,6 +125,14 @@ class ClientProcess:
         """Return whether the client has finished its start, and takes commands."""
         return answers(self._port) and self.answer("--get_state") is not None
 
+    def wake(self) -> None:
+        """Make the client begin the transfers and requests that it has prepared.
+
+        These have no socket yet, so it would first sleep for a whole second, unless another socket wakes it
+        (BOINC's client/client_state.cpp, do_io_or_sleep).
+        """
+        answers(self._port)
+
     def launch(self) -> None:
         """Start the client's process, also after a `stop` or a crash. Raises OSError."""
         if self._process is not None and self._process.stdin is not None:

@@ -18,7 +18,7 @@ from pymw.interfaces import cores
 from pymw_packager import client_process
 from pymw_packager.client_process import ClientProcess, answers
 from pymw_server.cli import project_serve
-from pymw_server.embedded import own_client
+from pymw_server.embedded import own_client, private_client
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project
 from pymw_server.embedded.volunteer import Volunteer
@@ -162,6 +162,25 @@ def test_the_logs_stay_short_while_the_client_runs(boinc_client: None, project: 
     ):
         wait_for(lambda: (folder / "time_stats_log").exists() and reread_settings(), "the client", SOON)
         long_logs.assert_trimmed(folder, reread_settings)
+
+
+@pytest.mark.slow
+def test_the_client_is_woken_for_as_long_as_it_runs(
+    boinc_client: None, project: Project, monkeypatch
+) -> None:
+    """Otherwise it sleeps for a second before each download. Its log shows what reaches it."""
+    monkeypatch.setattr(private_client, "_QUIET", "<gui_rpc_debug>1</gui_rpc_debug>")
+    log = project.folder / own_client.FOLDER / client_process.LOG_FILE
+
+    def connections() -> int:
+        after_start = log.read_text().partition("update requested by user")[2] if log.exists() else ""
+        return after_start.count("got new GUI RPC connection")
+
+    with (
+        reserved_port() as closed,
+        own_client.computing(Layout(project.folder), f"http://127.0.0.1:{closed}/pymw/", 1),
+    ):
+        wait_for(lambda: connections() >= 2, "two connections", SOON, log.read_text)
 
 
 @pytest.fixture

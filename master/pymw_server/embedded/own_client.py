@@ -119,12 +119,13 @@ def _spelled_for_client(folder: Path) -> str:
 
 
 def _watch(client: ClientProcess, layout: Layout, url: str, stopped: threading.Event) -> None:
-    """Wait until the client ends or `stopped` is set, and trim its logs. Warn once if it gets no reply."""
+    """Wake the client and trim its logs, until it ends or `stopped` is set. Warn once if it gets no reply."""
 
     def wait(condition: Callable[[], bool], seconds: float) -> bool:
         """Return whether the condition holds, or does not matter any more, within `seconds`."""
         deadline = time.monotonic() + seconds
         while client.is_running and not condition() and not stopped.wait(_LOOK_SECONDS):
+            client.wake()
             client.trim_logs()
             if time.monotonic() > deadline:
                 return False

@@ -23,8 +23,9 @@ _IGNORED = {
     "map_name": "it only chooses a kept process",
 }
 
-# The judge compares by `agreement`, and `timeout` decides a check's time limit. A repetition's process finds
-# the options in its arguments file; a fork has no such file, and runs none of the worker's loading.
+# The judge compares by `agreement`, and `timeout` decides a check's time limit. Neither kind runs the
+# worker's supervisor or its task.py, so what these do for an option does not happen here. process.py can
+# read the options in a repetition's arguments file, and first_calls.py has a fork's task.
 REPETITION = Treatment(implements=["agreement", "timeout"], refuses=_REFUSED, ignores=_IGNORED)
 FORK = Treatment(implements=["agreement", "timeout"], refuses=_REFUSED, ignores=_IGNORED)
 

@@ -77,18 +77,24 @@ def test_the_task_fails_when_the_other_computer_is_silent_for_a_day(
     assert isinstance(outcome, Failure) and [each.exit_status for each in outcome.attempts] == [206]
 
 
-def test_the_task_fails_soon_if_its_computer_has_finished_other_calls(tmp_path: Path) -> None:
+@pytest.mark.parametrize(("in_a_row", "fails"), [(1, True), (2, True), (3, False)])
+def test_the_task_fails_soon_if_its_computer_has_finished_other_calls_and_has_not_broken_since(
+    tmp_path: Path, in_a_row: int, fails: bool
+) -> None:
     with opened(tmp_path) as bench:
         client, _silent = bench.client(), bench.client()
         bench.submit("a")
         bench.run(client, 1)
-        bench.submit("a")
-        bench.ask(client)
-        client.end("a_2_0", stderr=STDERR)
+        bench.submit("a", in_a_row)
+        names = bench.ask(client)
+        assert len(names) == in_a_row
+        bench.now += 60
+        for name in names:
+            client.end(name, stderr=STDERR)
         bench.ask(client)
         bench.now += 3600
         bench.tidy()
-        assert bench.has_failed("a_2")
+        assert bench.has_failed("a_2") == fails
 
 
 def test_a_task_that_waits_for_a_silent_computer_says_so(

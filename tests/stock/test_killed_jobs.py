@@ -76,6 +76,22 @@ def test_kills_count_on_a_computer_that_has_finished_jobs_of_the_program(stock_p
     assert [job.kill(WITH_ROOM) for _ in range(3)] == [False, False, has_failed]
 
 
+def test_it_does_not_wait_for_a_computer_that_is_too_small(stock_project: StockProject) -> None:
+    job = Job(stock_project)
+    stock_project.database.change("UPDATE workunit SET rsc_memory_bound = 2e9")
+    stock_project.insert("host", rpc_time=int(time.time()), m_nbytes=1e9)
+    assert [job.kill(WITH_ROOM) for _ in range(3)] == [False, False, True]
+
+
+def test_it_waits_only_a_day_for_an_active_computer_that_takes_none_of_our_jobs(stock_project) -> None:
+    job = Job(stock_project)
+    stock_project.insert("host", rpc_time=int(time.time()))
+    began = job.now
+    while not job.kill(WITH_ROOM):
+        assert job.now < began + 26 * 3600
+    assert job.now > began + 24 * 3600
+
+
 def test_the_third_kill_does_not_fail_a_job_that_another_computer_is_running(stock_project) -> None:
     job = Job(stock_project)
     job.finish_another("study")

@@ -2,6 +2,7 @@
 
 stored.tar.xz has them: the release itself wrote them when program.py had run two tasks and submitted a third.
 killed_runs.tar.xz has a run of each release, whose program was killed during the sixth of ten tasks.
+chunked_run.tar.xz has a map in chunks that 1.10.0 has finished, with what its program printed.
 app_version_1.2.0.tar.xz is from commit 536ece46, the last release whose workers don't stay:
 `pymw-package --platform x86_64-pc-linux-gnu --interpreter none --app-version 1.20`.
 """
@@ -79,6 +80,15 @@ def test_a_killed_run_continues(release: str, tmp_path: Path, monkeypatch: pytes
     assert len(finished) == 5
     assert run("python", "half.py") == f"{[n * n for n in range(10)]}\n"
     assert list(map(json.loads, run("pymw", "export", "half").splitlines()))[:5] == finished
+
+
+@pytest.mark.slow
+@pytest.mark.only_if(sys.version_info[:2] == (3, 11), reason="compiled code differs between versions")
+def test_saved_chunks_are_not_computed_again(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    with tarfile.open(HERE / "chunked_run.tar.xz") as archive:
+        extract(archive, tmp_path)
+    monkeypatch.chdir(tmp_path / "1.10.0")
+    assert run("python", "chunks.py") == Path("printed").read_text("utf-8")  # its values are random
 
 
 @pytest.mark.slow

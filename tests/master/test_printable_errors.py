@@ -63,3 +63,57 @@ def test_the_exception_of_an_earlier_release_s_worker_shows_its_message():
     end = ending.Ending(ending.EXCEPTION, values.dumps(bare), "Busy", "locked: True")
     _, error = results.value_of(end)
     assert isinstance(error, Busy) and str(error) == "locked: True"
+
+
+class Net:
+    def __init__(self):
+        self.name = "small\x1b"
+
+    def __call__(self):
+        raise AssertionError("a stranger has made it run")
+
+    def step(self):
+        return self.name
+
+
+class Study:
+    """Like a matrix of sympy or a graph of networkx, it needs a callable part for its text."""
+
+    def __init__(self, part):
+        self.part = part
+
+    def __repr__(self):
+        return self.part.name if isinstance(self.part, Net) else self.part.__self__.name
+
+
+class Diverged(Exception):
+    def __init__(self, net):
+        self.net, self.step = net, 17
+
+    def __str__(self):
+        return self.net.name
+
+
+def from_volunteer(error, allow=()):
+    end = ending.Ending(ending.EXCEPTION, values.dumps(error))
+    return results.value_of(end, results.untrusted_reader(allow))[1]
+
+
+@pytest.mark.parametrize(
+    ("original", "allow"),
+    [(Diverged(Net()), []), (ValueError(Study(Net())), []), (KeyError(Study(Net().step)), [Net])],
+    ids=["its own text", "the text of an argument", "a function"],
+)
+def test_an_exception_that_arrives_without_a_callable_part_shows_the_worker_s_message(original, allow):
+    original.step, original.__cause__ = 17, OSError(2, "gone", "data.txt")
+    error = from_volunteer(original, allow)
+    assert isinstance(error, type(original)) and error.step == 17
+    assert str(error) == r"small\x1b" and repr(error).startswith(type(original).__name__)
+    assert (type(error.__cause__), error.__cause__.filename) == (FileNotFoundError, "data.txt")
+
+
+def test_it_keeps_exactly_its_class_if_its_text_cannot_need_that_part():
+    original = Guarded("stuck")
+    original.net = Net()
+    error = from_volunteer(original)
+    assert (type(error), str(error)) == (Guarded, "stuck") and not callable(error.net)

@@ -246,7 +246,7 @@ def test_a_raised_exception_keeps_its_class_but_not_the_function(tmp_path):
     raised.args = ("no root", Model(tmp_path / "thesis").save)
     end = Ending(ending.EXCEPTION, values.dumps(raised))
     _, error = results.value_of(end, results.untrusted_reader(ALLOW))
-    assert type(error) is Failed and error.args[0] == "no root"
+    assert isinstance(error, Failed) and error.args[0] == "no root"
     assert not callable(error.args[1])
 
 

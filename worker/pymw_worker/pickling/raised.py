@@ -235,17 +235,21 @@ def show_message(error, message):
     _python_attribute(error, "__dict__")[_MESSAGE] = message
     if issubclass(cls, Printable) or not cls.__flags__ & _HEAP_TYPE:
         return
-    names = {"__module__": cls.__module__, "__slots__": ()}
-    names["__qualname__"] = getattr(cls, "__qualname__", cls.__name__)
     try:
-        subclass = _printable_classes.get(id(cls))
-        if subclass is None:
-            subclass = _printable_classes[id(cls)] = type.__new__(
-                type(cls), cls.__name__, (Printable, cls), names
-            )
-        object.__dict__["__class__"].__set__(error, subclass)
+        object.__dict__["__class__"].__set__(error, printable_subclass(cls))
     except TypeError:  # a compiled class may forbid subclasses
         pass
+
+
+def printable_subclass(cls):
+    """Return the class of the same name whose instances can show a message. Raises TypeError."""
+    subclass = _printable_classes.get(id(cls))
+    if subclass is None:
+        names = {"__module__": cls.__module__, "__slots__": ()}
+        names["__qualname__"] = getattr(cls, "__qualname__", cls.__name__)
+        subclass = type.__new__(type(cls), cls.__name__, (Printable, cls), names)
+        _printable_classes[id(cls)] = subclass
+    return subclass
 
 
 def _slot(cls, name):

@@ -30,6 +30,7 @@ STANDARD: dict[Key, type[Exception]] = {
     for name, cls in vars(builtins).copy().items()
     if isinstance(cls, type) and is_error(cls)
 } | {("builtins", "StandardError"): Exception, ("pymw.errors", "CommandFailed"): CommandFailed}
+BY_NAME = ("pymw_worker.raised", "build_by_name")  # what a worker's pickle calls for each exception
 
 # These look into their arguments, where a class of the user's could have methods.
 _PARSING = (OSError, SyntaxError, UnicodeError, ImportError, getattr(builtins, "ExceptionGroup", OSError))
@@ -91,7 +92,25 @@ def builders(find: Callable[[Key], type | None]) -> dict[Key, Callable[..., Any]
             _link(error, *chain)
         return error
 
-    return {("pymw_worker.raised", "build_by_name"): build_by_name}
+    return {BY_NAME: build_by_name}
+
+
+def has_own_text(cls: type) -> bool:
+    """Return whether code of a class makes the text of its exceptions, perhaps of their attributes."""
+    return any(type(static(cls, name)) is FunctionType for name in ("__str__", "__repr__"))
+
+
+def kept_printable(error: BaseException, words: str) -> BaseException:
+    """Return an exception that lacks a part, or a copy that shows `words` if printing needs that part.
+
+    Trying to print it would run code with a stranger's data, so each one that may need it is copied.
+    """
+    _, (cls, args, attributes, chain) = raised.by_class(error)
+    if ATOMS.issuperset(map(type, args)) and not has_own_text(cls):
+        return error
+    copy: BaseException = raised.build(raised.printable_subclass(cls), args, attributes, chain)
+    raised.show_message(copy, visible(words))
+    return copy
 
 
 def _link(error: BaseException, cause: Any, context: Any, suppressed: Any) -> None:

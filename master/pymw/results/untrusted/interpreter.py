@@ -11,7 +11,7 @@ from collections import OrderedDict
 from collections.abc import Callable, Iterable, Mapping
 from enum import Enum
 from functools import cached_property
-from types import FunctionType, MappingProxyType, SimpleNamespace
+from types import MappingProxyType, SimpleNamespace
 from typing import Any, ClassVar
 
 from pymw.errors import UntrustedResult
@@ -128,7 +128,7 @@ class Interpreter(BasicOpcodes):
         """Return the parts of a value that its str() or repr() may print."""
         kind = type(value)
         if issubclass(kind, BaseException):
-            if any(type(static(kind, name)) is FunctionType for name in ("__str__", "__repr__")):
+            if exceptions.has_own_text(kind):
                 return own_contents(value)
             return value.args, getattr(value, "__notes__", None)
         if self._classes.has(kind) and static(kind, "__repr__") is _PLAIN_REPR:

@@ -116,9 +116,8 @@ def _own_with_names() -> Iterator[tuple[Key, type]]:
                 met.add(id(cls))
                 waiting.append(cls)
                 module: Any = members_of(cls).get("__module__")
-                if _is_own(module) and raised.Printable not in libraries.bases_of(
-                    cls
-                ):  # which has its base's name
+                # A printable subclass has its base's name.
+                if _is_own(module) and raised.Printable not in libraries.bases_of(cls):
                     name = qualname_of(cls)
                     for spelling in {name, name_with_fields(name, members_of(cls))}:
                         yield (module, spelling), cls

@@ -10,7 +10,7 @@ from typing import Any
 
 from pymw.errors import UntrustedResult
 from pymw.programs.own_modules.module_origin import is_installed, is_of_pymw
-from pymw.results.untrusted import functions, libraries, program_classes
+from pymw.results.untrusted import exceptions, functions, libraries, program_classes
 from pymw.results.untrusted.classes import can_be_allowed, can_be_called, can_be_completed
 from pymw.results.untrusted.nesting import contents_with
 from pymw.results.untrusted.placeholders import Key, Name, Refusal
@@ -67,12 +67,16 @@ class Tolerant(StandInReader):
 
     def _call(self, called: Any, args: Any) -> Any:
         try:
-            return super()._call(called, args)
+            made = super()._call(called, args)
         except Exception as error:
             cls = program_classes.loaded(*called.key) if isinstance(called, Name) else None
             if type(error) is Refusal and cls is not None and not error.how and not can_be_called(cls):
                 error.how = "by a call of it"
             return self._refused(error, called, args)
+        if called.key == exceptions.BY_NAME and (self._unmissed or self._misses_unlisted):
+            _, _, words, *_ = args
+            return exceptions.kept_printable(made, words)
+        return made
 
     def _new(self, cls: Any, args: Any, *keywords: Any) -> Any:
         try:

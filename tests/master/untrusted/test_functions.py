@@ -342,6 +342,18 @@ def test_a_function_that_is_data_needs_no_entry_of_its_own():
     assert read_untrusted(data, [*ALLOW, Fraction])[0] == value
 
 
+class Solver:
+    @functools.cached_property
+    def mean(self):
+        return statistics.fmean
+
+
+def test_the_value_of_a_cached_property_hides_no_method():
+    solver = Solver()
+    assert solver.mean is statistics.fmean
+    assert vars(read_untrusted(values.dumps(solver), ["statistics"])) == {"mean": statistics.fmean}
+
+
 def test_checking_a_function_costs_the_value_none_of_its_memory():
     data = values.dumps([Rule.double, *(SimpleNamespace(x=[1]) for _ in range(100))])
 

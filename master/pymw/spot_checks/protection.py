@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import resource
 from contextlib import closing
 from pathlib import Path
 
@@ -16,6 +17,8 @@ def enter(slot: str, needed: list[str]) -> bool:
 
     An empty file stays beside the slot.
     """
+    # The core dump of a fork would hold all of the program's memory.
+    resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
     outside = str(Path(slot).parent)
     with closing(Decoys(outside, outside)) as decoys:
         if not sandbox.enter_read_only(slot, needed):

@@ -108,6 +108,16 @@ def test_a_call_that_catches_the_failure_of_an_open_file_is_not_compared(run, us
     assert not_compared(output) == {"uses": OPEN_FILE} and AGREED in output
 
 
+def test_a_check_that_crashes_would_leave_no_core_dump(run):
+    output = run("""
+        import resource
+        resource.setrlimit(resource.RLIMIT_CORE, (1, resource.getrlimit(resource.RLIMIT_CORE)[1]))
+        def limit(): return is_fork() and resource.getrlimit(resource.RLIMIT_CORE)[0] or 0
+        with checked() as master: master.submit(limit)
+    """)
+    assert AGREED in output and not not_compared(output)
+
+
 def test_a_fork_that_hangs_is_ended_but_not_one_that_sleeps(run):
     output = run("""
         import threading

@@ -84,6 +84,42 @@ print(list(master.map(embed, range(5), chunksize=5, errors="return")))
     assert run(tmp_path, text) == ["[1, 1, OSError('the disk has gone'), 1, 1]"]
 
 
+def test_nor_with_one_that_the_function_only_may_read(tmp_path):
+    text = """
+MODEL = Model()
+def embed(n):
+    if n == 1: __import__("tal" + "ly").fails.append(OSError("the disk has gone"))
+    return globals()["model".upper()].embed(n)[0]
+print(list(master.map(embed, range(5), chunksize=5, errors="return")))
+"""
+    assert run(tmp_path, text) == ["[1, 1, OSError('the disk has gone'), 1, 1]"]
+
+
+def test_new_states_of_a_function_without_cycles_cause_no_further_collections(tmp_path):
+    text = """
+def collections(table, n): return gc.get_stats()[2]["collections"]
+table = numpy.ones(9 << 20, "u1")
+counts = [master.submit(functools.partial(collections, table, n)).result() for n in range(12)]
+print(counts[-1] - counts[3] <= 1)
+"""
+    assert run(tmp_path, text) == ["True"]
+
+
+SCALING = """
+DEFAULTS = {"scale": 2}
+class Scaler:
+    def __init__(self): self.weights, self.options = bytes(9 << 20), DEFAULTS
+    def __setstate__(self, state): vars(self).update(DEFAULTS, **state)
+    def apply(self, n): return n * DEFAULTS["scale"]
+"""
+
+
+def test_loading_the_next_copy_may_read_an_imported_variable_that_it_shares(tmp_path):
+    write(tmp_path, {"scaling.py": SCALING})
+    text = "import scaling\nprint(list(master.map(scaling.Scaler().apply, range(3))))"
+    assert run(tmp_path, text) == ["[0, 2, 4]"]
+
+
 def test_a_managers_proxy_has_no_size_as_stored_data_do(tmp_path):
     text = """
 import multiprocessing

@@ -17,6 +17,9 @@ VERSION = 1
 MOST_BYTES = 8 << 20  # of the used copies of one group
 _TRIALS = 2  # of finding cycles; a library may keep the first copy that it has seen
 
+# By function's name and variables. A loop may send a new state of the same function for each call.
+_futile_trials = {}
+
 
 def has_process_to_itself():
     """Return whether no other call can begin, and see emptied variables. Some executors use threads."""
@@ -31,7 +34,6 @@ class OldCopies(object):
         self._size = size
         self._promotions = None  # as they were before the present copies were loaded
         self._bytes = 0
-        self._trials_left = _TRIALS
         self._has_cycles = False
 
     def add_one(self, further_bytes=0):
@@ -41,14 +43,16 @@ class OldCopies(object):
 
     def free(self, state, variables):
         """Set the variables of a program_state.State to None, and free what they had."""
-        is_trial = self._trials_left > 0 and not self._has_cycles
+        topic = state.__name__, tuple(variables)
+        futile_trials = _futile_trials.get(topic, 0)
+        is_trial = futile_trials < _TRIALS and not self._has_cycles
         if is_trial:
-            self._trials_left -= 1
             gc.collect()  # the calls' own garbage must not count
-        plain = [variable for variable in variables if _takes_any_value(variable)]
+        plain = [variable for variable in variables if _may_be_emptied(variable, state)]
         state.assign(plain, [None] * len(plain))
         if is_trial:
             self._has_cycles = gc.collect() > 0
+            _futile_trials[topic] = 0 if self._has_cycles else futile_trials + 1
         elif self._has_cycles:
             are_young = self._promotions == _count_promotions()
             gc.collect(1 if are_young else 2)
@@ -64,7 +68,9 @@ def _count_promotions():
     return sum([generation["collections"] for generation in gc.get_stats()[1:]])  # novm
 
 
-def _takes_any_value(variable):
-    """Return False for fields such as `__bases__`, and for steps such as `register()`."""
-    name = variable[2]
+def _may_be_emptied(variable, state):
+    """Return False for fields such as `__bases__`, steps such as `register()`, and in imported modules."""
+    module_name, _, name = variable
+    if module_name in state.imported_names:  # loading may read it, because the import has given it a value
+        return False
     return name in ("__defaults__", "__kwdefaults__") or not (name.startswith("__") or name.endswith("()"))

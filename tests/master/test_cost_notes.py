@@ -148,6 +148,7 @@ def test_the_time_of_short_lived_processes_adds_up(caplog):
     report("3-1", 2, 300), report("4-1", 20, 3000)
     (note,) = caplog.messages
     assert "keeping MODEL the same" in note and "@functools.cache" in note
+    assert "import that at the top of the script" in note
 
 
 # Each worker ends after three calls, and the clock moves when the model is loaded.

@@ -25,7 +25,8 @@ NOTES = {
         "{function} spends most of its time on keeping {name} the same for each call, which takes "
         "{milliseconds} ms per call. If {name} is a model or comes from a file, let the task load it in a "
         "cached function (@functools.cache). If it only reads {name}, you can also move that to a module, "
-        "write `import module` and `module.{name}`, and use map; otherwise give each call a list of inputs"
+        "write `import module` and `module.{name}`, and use map; otherwise give each call a list of "
+        "inputs. If it imports a module of yours, import that at the top of the script, too"
     ),
     task_changes.COSTLY_TASKS: (
         "{function} spends most of its time on checking {name} for changes at the end of each task, which "

@@ -105,6 +105,29 @@ assert not molecule.HasProp("id") and not vars(molecule)
 assert not molecule.GetAtomWithIdx(1).HasProp("_CIPCode")
 assert "Mol.id" in str([each.message for each in caught])
 """,
+    "a pattern without properties has the key of rdkit's own pickle, as in earlier runs": """
+import copyreg
+from pymw.programs.changes.key_pickler import Hashing, KeyPickler
+from rdkit import Chem
+
+molecules = [Chem.MolFromSmarts("[#6][OX2H]"), Chem.MolFromSmiles("C[C@H](N)C(=O)O")]
+keys = [Hashing(KeyPickler).hash(each) for each in molecules]
+copyreg.pickle(Chem.Mol, Chem.Mol.__reduce__)
+assert [Hashing(KeyPickler).hash(each) for each in molecules] == keys
+""",
+    "a molecule comes back from an rdkit that cannot list its properties as they are": """
+from pymw import results
+from pymw_worker.pickling import omitted_attributes, values
+from rdkit import Chem
+
+listing, lost = Chem.Atom.GetPropsAsDict, []
+Chem.Atom.GetPropsAsDict = lambda atom, private, computed: listing(atom, private, computed)  # as in 2022.09
+omitted_attributes.report_to(lost.append)
+molecule = Chem.MolFromSmiles("CCO")
+molecule.GetAtomWithIdx(0).SetProp("id", "007")
+assert Chem.MolToSmiles(results.read_untrusted(values.dumps(molecule))) == "CCO"
+assert set(lost) == {"Atom.id"}
+""",
     "a mistyped formula can be printed": """
 import patsy, pymw
 with pymw.Master(1) as master:

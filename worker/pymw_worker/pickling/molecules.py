@@ -146,7 +146,7 @@ def _properties(value):
 def _values_of(owner):
     try:
         return owner.GetPropsAsDict(True, True, False)  # private and computed ones, and text as it is
-    except UnicodeError:  # of an SD file in another encoding
+    except (UnicodeError, TypeError):  # an SD file has another encoding, or rdkit lacks the third argument
         return {}
 
 

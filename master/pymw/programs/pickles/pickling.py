@@ -22,6 +22,7 @@ from collections import ChainMap
 from collections.abc import Callable, Container
 from contextlib import suppress
 from enum import Enum
+from functools import partial
 from types import BuiltinFunctionType, CodeType, FunctionType, MethodType, ModuleType
 from typing import Any, ClassVar, ForwardRef, TypeVar
 
@@ -270,11 +271,14 @@ def _reduce_molecule_for_keys(molecule: Any) -> Any:
     """Return rdkit's own reduction if that omits nothing, because the keys of runs have it."""
     chem = sys.modules["rdkit.Chem"]
     plain_copy = chem.Mol(molecule.ToBinary())
-    with suppress(RuntimeError, ValueError):  # labels such as R and S follow from the structure
-        chem.AssignStereochemistry(plain_copy, cleanIt=True, force=True, flagPossibleStereoCenters=True)
-    if molecules.binary_of(plain_copy, with_computed=False) == molecules.binary_of(
-        molecule, with_computed=False
-    ):
+    binary_of = partial(molecules.binary_of, with_computed=False)
+    binary = binary_of(molecule)
+    is_complete = binary_of(plain_copy) == binary_of(chem.Mol(binary))  # any copy of a query has other bytes
+    if not is_complete:
+        with suppress(RuntimeError, ValueError):  # labels such as R and S follow from the structure
+            chem.AssignStereochemistry(plain_copy, cleanIt=True, force=True, flagPossibleStereoCenters=True)
+        is_complete = binary_of(plain_copy) == binary
+    if is_complete:
         return molecule.__reduce_ex__(pickle.HIGHEST_PROTOCOL)
     return molecules.whole(molecule, with_computed=False)
 

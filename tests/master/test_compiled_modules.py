@@ -49,6 +49,24 @@ def test_a_task_runs_what_the_program_has_imported(tmp_path, interface):
     assert found == [[1, 2, 3, 4, 0]] * 2 + [[1, 2, 3, 4, 5]] * 2
 
 
+LATER_PACKAGE = """
+import os, pickle, pymw, whole
+(file,) = [name for name in os.listdir("built/whole") if not name.endswith(".py")]
+os.replace("built/whole/" + file, "whole/" + file)
+with pymw.Master("generic", max_workers=1) as master:
+    found = [whole.answer(), master.submit(lambda: whole.answer()).result()]
+with open("result", "wb") as file:
+    pickle.dump(found, file)
+"""
+
+
+def test_a_package_that_was_compiled_after_its_import_runs_from_its_source(tmp_path):
+    compile_beside(tmp_path / "built/whole/__init__.py", 1)
+    (tmp_path / "whole").mkdir()
+    (tmp_path / "built/whole/__init__.py").rename(tmp_path / "whole/__init__.py")
+    assert run_program(tmp_path, LATER_PACKAGE, "program.py") == [0, 0]
+
+
 def test_a_module_that_was_compiled_again_to_the_same_size_runs_as_it_was_sent(tmp_path, monkeypatch):
     name = f"recompiled{EXTENSION_SUFFIXES[0]}"
     (tmp_path / name).write_bytes(b"anew")

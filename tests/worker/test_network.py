@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import platform
 import socket
 import sys
@@ -12,6 +13,7 @@ from pathlib import Path
 import pytest
 from pymw_packager import worker_archive
 from pymw_worker.posix import landlock
+from pymw_worker.task_process import confinement
 
 from tests.worker.job import RETURN, Job, Jobs
 
@@ -167,6 +169,15 @@ def test_the_model_hubs_library_is_told_when_there_is_no_network(jobs: Jobs, gen
     for job in (confined, online, unconfined):
         assert job.run() == 0, job.stderr()
     assert (confined.value(), online.value(), unconfined.value()) == ("1", None, None)
+
+
+def test_a_value_of_that_variable_which_the_process_has_already_stays(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setenv("HF_HUB_OFFLINE", "0")
+    monkeypatch.setattr(confinement, "_offline", [])
+    confinement.note_offline()
+    assert os.environ["HF_HUB_OFFLINE"] == "0"
 
 
 def test_an_app_version_without_network_refuses_such_a_task(

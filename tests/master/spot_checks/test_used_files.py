@@ -137,6 +137,15 @@ def test_a_check_tells_the_model_hubs_library_that_there_is_no_network(run):
     assert AGREED in output
 
 
+def test_a_check_keeps_the_authors_own_value_of_that_variable(run, monkeypatch):
+    monkeypatch.setenv("HF_HUB_OFFLINE", "0")
+    output = run("""
+        def load(): return os.getenv("HF_HUB_" + "offline".upper())
+        with checked() as master: print("value", master.submit(load).result())
+    """)
+    assert "value 0" in output and AGREED in output and "Not compared" not in output
+
+
 @pytest.mark.parametrize(("machine", "folder"), [("x86_64", "x86"), ("aarch64", "aarch64")])
 def test_the_numbers_of_system_calls_are_those_of_linux(machine, folder):
     header = Path(ziglang.__file__).parent / f"lib/libc/include/{folder}-linux-any/asm/unistd_64.h"

@@ -51,7 +51,6 @@ def run(folder, text, interface="multicore"):
             "embed = Model().embed",
             "def embed(n, model=Model()): return model.embed(n)",
             "embed = (lambda model: lambda n: model.embed(n))(Model())",
-            "class Lab: model = Model()\ndef embed(n): return Lab.model.embed(n)",
         ),
     ],
 )
@@ -118,6 +117,19 @@ def test_loading_the_next_copy_may_read_an_imported_variable_that_it_shares(tmp_
     write(tmp_path, {"scaling.py": SCALING})
     text = "import scaling\nprint(list(master.map(scaling.Scaler().apply, range(3))))"
     assert run(tmp_path, text) == ["[0, 2, 4]"]
+
+
+def test_loading_the_next_copy_may_test_for_an_attribute_of_its_class(tmp_path):
+    text = """
+class Single(Model):
+    def __new__(cls):
+        if not hasattr(cls, "instance"): cls.instance = super().__new__(cls)
+        return cls.instance
+MODEL = Single()
+def embed(n): return MODEL.embed(n)[0]
+print(list(master.map(embed, range(3), chunksize=3)))
+"""
+    assert run(tmp_path, text) == ["[1, 1, 1]"]
 
 
 def test_a_managers_proxy_has_no_size_as_stored_data_do(tmp_path):

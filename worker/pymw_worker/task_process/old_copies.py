@@ -69,8 +69,10 @@ def _count_promotions():
 
 
 def _may_be_emptied(variable, state):
-    """Return False for fields such as `__bases__`, steps such as `register()`, and in imported modules."""
-    module_name, _, name = variable
+    """Return whether loading is unlikely to notice that a variable is None."""
+    module_name, path, name = variable
     if module_name in state.imported_names:  # loading may read it, because the import has given it a value
         return False
-    return name in ("__defaults__", "__kwdefaults__") or not (name.startswith("__") or name.endswith("()"))
+    if path:  # loading may test for an attribute, as a singleton's __new__ does with hasattr
+        return name in ("__defaults__", "__kwdefaults__", "cell_contents")
+    return not (name.startswith("__") or name.endswith("()"))

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import ctypes
 import fcntl
+import io
 import logging
 import mmap
 import os
@@ -77,7 +78,12 @@ def discard_output() -> None:
     sys.stderr = open(2, "w", encoding="utf-8", errors="replace", closefd=False)  # noqa: SIM115
     for logger in [logging.root, *logging.root.manager.loggerDict.values()]:
         if isinstance(logger, logging.Logger) and logger.handlers:
-            logger.handlers = [logging.NullHandler()]
+            logger.handlers = list(filter(_writes_to_memory, logger.handlers)) or [logging.NullHandler()]
+
+
+def _writes_to_memory(handler: logging.Handler) -> bool:
+    """Return whether a handler only collects its lines, which the call may then return."""
+    return isinstance(handler, logging.StreamHandler) and type(vars(handler).get("stream")) is io.StringIO
 
 
 def _open_descriptors() -> list[int]:

@@ -14,6 +14,14 @@ from tornado.options import define, options
 define("steps", default=10)
 def twice(*_): return 2 * options.steps
 """
+COLLECTS_LOG = """
+import io, logging
+log = logging.getLogger("solver")
+log.addHandler(logging.StreamHandler(io.StringIO()))
+def solve():
+    log.warning("no convergence")
+    return [each.stream.getvalue() for each in log.handlers if hasattr(each, "stream")]
+"""
 # No task gets the program's signal handlers, and PyMW has no other way to notice that.
 HIDDEN = """
         import signal
@@ -210,3 +218,13 @@ def test_a_program_with_unusual_settings_is_compared(run):
     """)
     assert BOTH in output and "1 value agreed (1 from generic), 1 differed" in output
     assert not not_compared(output) and AGREED not in output
+
+
+def test_a_call_may_return_what_a_handler_of_its_module_has_collected(run, tmp_path):
+    (tmp_path / "solver.py").write_text(COLLECTS_LOG)
+    output = run("""
+        import solver
+        repeat_only_twice()
+        with checked() as master: print(master.submit(solver.solve).result())
+    """)
+    assert "['no convergence\\n']" in output and AGREED in output and not not_compared(output)

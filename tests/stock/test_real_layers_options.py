@@ -44,10 +44,19 @@ def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RealServer]:
         yield made
 
 
+def install(server: RealServer, request: pytest.FixtureRequest, *options: object) -> list[str]:
+    """Set the project up, and return the fixture `fitter`.
+
+    That fixture comes second because it hides PyPI, from which pymw_setup fetches a Python for Windows.
+    """
+    server.install(*options)
+    return request.getfixturevalue("fitter")
+
+
 def test_a_quorum_agrees_across_platforms_though_the_second_comes_late(
-    server: RealServer, fitter: list[str], chroot: Chroot
+    server: RealServer, request: pytest.FixtureRequest, chroot: Chroot
 ) -> None:
-    server.install("--quorum", 2, "--agreement")
+    fitter = install(server, request, "--quorum", 2, "--agreement")
     server.start_clients(1)
     by_folder, by_url = BOINCInterface(server.home.folder), BOINCInterface(server.home.master_url)
     options = {"packages": fitter, "agreement": pymw.Close(1e-9)}
@@ -71,9 +80,9 @@ def test_a_quorum_agrees_across_platforms_though_the_second_comes_late(
 
 
 def test_runs_and_messages_work_with_several_cores(
-    server: RealServer, fitter: list[str], tmp_path: Path
+    server: RealServer, request: pytest.FixtureRequest, tmp_path: Path
 ) -> None:
-    server.install("--quorum", 1, "--cores", 2)
+    fitter = install(server, request, "--quorum", 1, "--cores", 2)
     server.start_clients(1, processors=2)
     (tmp_path / "program.py").write_text(WITH_A_RUN)
     jobs = "SELECT COUNT(*), SUM(canonical_resultid <> 0) FROM workunit WHERE LOCATE('pymw', name) = 1"
@@ -102,9 +111,9 @@ def test_runs_and_messages_work_with_several_cores(
 
 
 def test_a_task_gets_a_gpu(
-    server: RealServer, fitter: list[str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    server: RealServer, request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    server.install("--quorum", 1, "--cores", 1, "--gpu")
+    fitter = install(server, request, "--quorum", 1, "--cores", 1, "--gpu")
     for name, value in devices.install(tmp_path).items():
         monkeypatch.setenv(name, value)
     server.start_clients(1, gpus=True)

@@ -142,3 +142,18 @@ with multiprocessing.Manager() as manager:
     print(list(SHARED["seen"]))
 """
     assert run(tmp_path, text) == ["[0, 1, 2]"]
+
+
+def test_objects_that_were_made_with_a_variable_live_as_long_as_its_copy(tmp_path):
+    """As with SQLAlchemy, whose models find each other by weak references."""
+    text = """
+import weakref
+class Day: pass
+class Registry:
+    def __getstate__(self): return numpy, Day()
+    def __setstate__(self, state): self.day = weakref.ref(state[1])
+REGISTRY = Registry()
+def count(n): return gc.collect() * 0 + (REGISTRY.day() is not None)
+print(list(master.map(count, range(3))))
+"""
+    assert run(tmp_path, text) == ["[1, 1, 1]"]

@@ -41,8 +41,8 @@ class OldCopies(object):
         self._bytes += self._size + further_bytes
         return self._bytes >= MOST_BYTES
 
-    def free(self, state, variables):
-        """Set the variables of a program_state.State to None, and free what they had."""
+    def free(self, state, group, variables):
+        """Set variables of a program_state.State's group to None, and free what they had."""
         topic = state.__name__, tuple(variables)
         futile_trials = _futile_trials.get(topic, 0)
         is_trial = futile_trials < _TRIALS and not self._has_cycles
@@ -50,6 +50,7 @@ class OldCopies(object):
             gc.collect()  # the calls' own garbage must not count
         plain = [variable for variable in variables if _may_be_emptied(variable, state)]
         state.assign(plain, [None] * len(plain))
+        group.companions = None
         if is_trial:
             self._has_cycles = gc.collect() > 0
             _futile_trials[topic] = 0 if self._has_cycles else futile_trials + 1

@@ -65,10 +65,12 @@ class _Group(object):
         is_required: Whether the task cannot run without them.
         is_readable: Whether the task may read them.
         bound_bytes: The size of a partial's values, if the job has brought them (blobs.bind); otherwise 0.
+        companions: What was loaded with the present values, and must live as long as they do.
     """
 
     def __init__(self, variables, data, is_required, is_readable):
         self.bound_bytes = 0
+        self.companions = None
         self.variables = variables
         self.data = data
         self.is_required = is_required
@@ -243,7 +245,8 @@ class State(object):
         """Give a group's variables the program's values."""
         self.settings.put_early()
         try:
-            self.assign(group.variables, _Unpickler(text.BytesIO(group.data)).load_all())
+            values, group.companions = _Unpickler(text.BytesIO(group.data)).load_all()
+            self.assign(group.variables, values)
         except (MemoryError, errors.FormatError):  # another computer, or another download, may do better
             raise
         except Exception:
@@ -536,9 +539,15 @@ class _Unpickler(pickle.Unpickler):
     """Loads a group, with stand-ins for what this computer lacks."""
 
     def load_all(self):
-        self._absent = None
+        """Return the values, and all objects of a pickle that has code; None for those of other pickles.
+
+        Code that opens a handle again makes or reads other variables of the program, too. The values may need
+        these without owning them: SQLAlchemy's models find each other by weak references.
+        """
+        self._absent, self._has_code = None, False
         try:
-            return self.load()
+            values = self.load()
+            return values, self.memo.copy() if self._has_code else None
         finally:
             # A function in it may refer to this unpickler, in a cycle that no collector can see.
             self.memo.clear()
@@ -546,6 +555,8 @@ class _Unpickler(pickle.Unpickler):
                 self._absent.end()
 
     def find_class(self, module, name):
+        if name in ("module_of", "getitem"):  # a module, or one of the handles that a function opens
+            self._has_code = True
         if (module, name) == (__name__, "module_of"):
             return lambda name: self._guarded(name, module_of, name)
         return self._guarded(module + "." + name, pickle.Unpickler.find_class, self, module, name)

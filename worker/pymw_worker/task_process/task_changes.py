@@ -329,7 +329,7 @@ class TaskChanges(object):
         copies = self._old_copies.get(group)
         is_alone = len(self._running) == 1 and old_copies.has_process_to_itself()
         if copies and is_alone and copies.add_one(group.bound_bytes):
-            copies.free(self._state, group.variables)
+            copies.free(self._state, group, group.variables)
             copies.note_replacement()
 
     def _replace_large_copies(self):
@@ -342,7 +342,7 @@ class TaskChanges(object):
             if variables:
                 group.is_required = True  # no call may run with the emptied variables
                 self._bindings = []
-                self._old_copies[group].free(self._state, variables)
+                self._old_copies[group].free(self._state, group, variables)
                 self._stale.add(group)  # until the loading has succeeded
             self._state.load(group)
             self._stale.discard(group)

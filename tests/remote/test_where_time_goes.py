@@ -1,5 +1,6 @@
 """What the project says about a program's time and its calls agrees with what the program does."""
 
+import math
 import subprocess
 import sys
 import time
@@ -19,14 +20,18 @@ from tests.support.waiting import wait_for
 pytestmark = pytest.mark.slow
 
 MAP_WITH_RUN = """
+import math
 import sys
 import pymw
+from pymw.interfaces.packing import advance
+
+advance._WITHOUT_VALUE = math.inf  # or after a minute all calls get jobs, and none waits in the program
 
 def square(number):
     return number * number
 
 with pymw.Master("boinc", sys.argv[1], run=sys.argv[2], environment=False) as master:
-    print(sum(master.map(square, range(465))))
+    print(sum(master.map(square, range(int(sys.argv[3])))))
 """
 
 
@@ -125,20 +130,21 @@ def test_the_calls_of_a_killed_program_are_counted_once(
 
     def has_counted_all():
         """A function is shown under its newest program that has jobs, once that has sent its counts."""
-        return [(each.tasks, each.program in killed) for each in summaries()] == [(465, False)]
+        return [(each.tasks, each.program in killed) for each in summaries()] == [(calls, False)]
 
     (tmp_path / "program.py").write_text(MAP_WITH_RUN)
     with opened(tmp_path, packages, 0) as site:
         monkeypatch.setenv(VARIABLE, site.key)
         command = [sys.executable, "program.py", site.url, str(tmp_path / "run")]
-        for _ in range(2):
+        for calls in (20, 465):  # the first leaves too few jobs, so the second adds its own
             killed = {each.program for each in summaries()}
-            with subprocess.Popen(command, cwd=tmp_path) as program:
+            with subprocess.Popen([*command, str(calls)], cwd=tmp_path) as program:
                 try:
                     wait_for(has_counted_all, "its jobs and its counts", 150, summaries)
                 finally:
                     program.kill()
         monkeypatch.setattr(functions, "LEASE_SECONDS", 0)
-        with site.project._reading() as db:
+        with site.project._writing() as db:  # so that no last submission arrives between the two counts
             (in_jobs,) = db.execute("SELECT total(calls) FROM workunit WHERE error_mask = 0").fetchone()
-        assert site.project.account().count("waiting") == in_jobs < 465, "the others have ended with it"
+            (summary,) = functions.summaries(db, math.inf, time.time())
+        assert summary.waiting == in_jobs < 465, "the others have ended with it"

@@ -21,6 +21,26 @@ def walk(steps):
     return total
 
 
+def walk_until_told(steps):
+    """A loop that draws and prints until the file `enough` appears; return its number of steps, too."""
+    import math
+    import os
+    import random
+
+    from pymw_worker import progress
+
+    draw = random.Random(7)
+    step, total = 0, 0.0
+    with open("walk.txt", "w") as file:
+        while step < steps and not os.path.exists("enough"):
+            total += sum([math.sin(draw.gauss(0, 1) * step) for _ in range(10000)])
+            print("step", step, total)
+            file.write("%d %r\n" % (step, total))
+            step += 1
+            progress(step / steps)
+    return step, total
+
+
 def floats(count):
     """A particle that is kicked again and again: its path multiplies a difference in any last bit."""
     import math

@@ -89,7 +89,9 @@ def large_downloads(project):
 
 @models.needs_models
 @pytest.mark.timeout(3000)
-def test_the_example_runs_on_a_volunteer_and_repeats_nothing(study, lab):
+def test_the_example_runs_on_a_volunteer_and_repeats_nothing(study, lab, monkeypatch):
+    # It changes the last bit of a norm, and a volunteer's task does not inherit it.
+    monkeypatch.delenv("OPENBLAS_CORETYPE", raising=False)
     on_volunteers = EXAMPLE.replace('Master("multicore",', f'Master("boinc", project={str(lab.folder)!r},')
     expected = vectors_of(study, EXAMPLE.replace(MASTER, IN_A_LOOP))
     assert expected.shape == (200, 384)

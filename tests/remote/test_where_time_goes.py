@@ -20,12 +20,8 @@ from tests.support.waiting import wait_for
 pytestmark = pytest.mark.slow
 
 MAP_WITH_RUN = """
-import math
 import sys
 import pymw
-from pymw.interfaces.packing import advance
-
-advance._WITHOUT_VALUE = math.inf  # or after a minute all calls get jobs, and none waits in the program
 
 def square(number):
     return number * number

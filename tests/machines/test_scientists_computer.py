@@ -59,8 +59,9 @@ with pymw.Master("boinc", project="lab", run="sizes") as master:
     print("total", sum(future.result() for future in futures))
 """
 # In the worst case, the disk knows that finished jobs' inputs are removed, but not that the jobs have ended.
+# The database may reach the disk at any moment, so the input of a waiting job is lost, too.
 LOSING_INPUTS = """
-import glob, os, time
+import glob, os, signal, subprocess, time
 
 def inputs():
     return set(glob.glob("lab/download/*/arguments_*"))
@@ -71,9 +72,13 @@ def await_removal(paths):
 
 while len(inputs()) < 10:
     time.sleep(1)
-await_removal(inputs())
+server = int(subprocess.check_output("systemctl show --property MainPID --value lab".split()))
+submitted = inputs()
+await_removal(submitted)
 os.sync()
 await_removal(inputs())
+os.kill(server, signal.SIGSTOP)
+os.remove(max(submitted & inputs(), key=os.path.getmtime))
 for folder in glob.glob("lab/download/*"):
     os.fsync(os.open(folder, os.O_RDONLY))
 """

@@ -9,6 +9,7 @@ import sys
 
 import endurance_model
 import pymw
+from pymw.interfaces.boinc.collected import CollectedJobs
 
 CALLS = 40
 
@@ -20,6 +21,10 @@ def versioned(number):
 
 if __name__ == "__main__":
     directory, run, version, ending = sys.argv[1:]
+    if ending == "killed":
+        # The kill comes before the project has heard of any collected job. If chance decided how many jobs
+        # stay for a year, their level count could seem to grow.
+        CollectedJobs.release = lambda *_: []
     with pymw.Master("boinc", project=directory, run=run, packages=["endurance_model"]) as master:
         futures = [master.submit(versioned, number) for number in range(CALLS)]
         assert [future.result() for future in futures] == [(version, number) for number in range(CALLS)]

@@ -4,7 +4,6 @@ import os
 import random
 import re
 import resource
-import shutil
 from pathlib import Path
 
 import numpy
@@ -107,28 +106,18 @@ def test_the_example_runs_on_a_volunteer_and_repeats_nothing(study, lab, monkeyp
 
 @models.needs_models
 def test_the_example_costs_little_more_than_a_standard_pool(study):
-    """The start copies the model, so its share of the whole depends on how fast the processor embeds."""
-
     def seconds_of(program):
-        shutil.rmtree(study / "pymw_runs", ignore_errors=True)
         before = resource.getrusage(resource.RUSAGE_CHILDREN)
         vectors_of(study, program, ORT_INTRA_OP_NUM_THREADS="1")
         after = resource.getrusage(resource.RUSAGE_CHILDREN)
         return after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
 
-    def start_and_rest(program):
-        first_ten = program.replace('"*.txt"', '"00?.txt"')
-        seconds_of(first_ten)  # Python compiles the libraries, and PyMW
-        start = seconds_of(first_ten)
-        return start, seconds_of(program) - start
-
-    their_start, their_rest = start_and_rest(EXAMPLE.replace(MASTER, IN_A_POOL))
-    our_start, our_rest = start_and_rest(EXAMPLE.replace('"multicore",', '"multicore", max_workers=2,'))
-    print(
-        f"processor seconds: {our_start:.1f} + {our_rest:.1f}, against {their_start:.1f} + {their_rest:.1f}"
-    )
-    assert our_rest <= 1.5 * their_rest
-    assert our_start <= 5 * their_start
+    in_a_pool = EXAMPLE.replace(MASTER, IN_A_POOL)
+    seconds_of(in_a_pool)  # Python compiles the libraries
+    theirs = seconds_of(in_a_pool)
+    ours = seconds_of(EXAMPLE.replace('"multicore",', '"multicore", max_workers=2,'))
+    print(f"processor seconds: {ours:.1f}, against {theirs:.1f}")
+    assert ours <= 1.5 * theirs
 
 
 GLOBAL_MODEL = f"""

@@ -67,7 +67,7 @@ class Tolerant(StandInReader):
 
     def _call(self, called: Any, args: Any) -> Any:
         try:
-            made = super()._call(called, args)
+            built = super()._call(called, args)
         except Exception as error:
             cls = program_classes.loaded(*called.key) if isinstance(called, Name) else None
             if type(error) is Refusal and cls is not None and not error.how and not can_be_called(cls):
@@ -75,8 +75,8 @@ class Tolerant(StandInReader):
             return self._refused(error, called, args)
         if called.key == exceptions.BY_NAME and (self._unmissed or self._misses_unlisted):
             _, _, words, *_ = args
-            return exceptions.kept_printable(made, words)
-        return made
+            return exceptions.kept_printable(built, words)
+        return built
 
     def _new(self, cls: Any, args: Any, *keywords: Any) -> Any:
         try:

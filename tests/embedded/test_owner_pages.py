@@ -1,16 +1,24 @@
 """Pages and actions for the owner only."""
 
+import hashlib
 import html
 import re
 import time
+from collections.abc import Iterator
+from contextlib import closing
 from urllib.parse import urlencode
 
 import pytest
+from pymw.boinc.protocol.exit_statuses import ABORTED_VIA_GUI
+from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project
-from pymw_server.embedded.records import problems
+from pymw_server.embedded.records import database, problems
 from pymw_server.embedded.web import listings, owner
+from pymw_worker.boinc.exit_codes import CHILD_FAILED, INIT_FAILURE, WITH_ROOM
 
 from tests.embedded import filled
+from tests.embedded.computers import Bench
+from tests.embedded.server_core import KEY
 from tests.embedded.site import OWNER, PRIVATE, Site, read
 
 pytestmark = pytest.mark.slow
@@ -112,6 +120,46 @@ def test_a_failed_task_tells_why(full: Site) -> None:
         assert text in page
     assert "&lt;b&gt;out&lt;/b&gt;" in page and "\ufffd warn" in page and "yyyEND" in page
     assert "<script" not in page and "<b>" not in page and "\x00" not in page and len(page) < 30_000
+
+
+@pytest.fixture
+def bench(project: Project) -> Iterator[Bench]:
+    """A scheduler for the project whose pages `site` shows."""
+    with closing(database.connect(Layout(project.folder).database)) as db:
+        db.execute("INSERT INTO authenticator VALUES (?, 1)", (hashlib.sha256(KEY.encode()).digest(),))
+        db.execute("INSERT INTO app_version VALUES (1, 'p', 100, '7.20.0', 0)")
+        db.execute("INSERT INTO app_file VALUES (1, 0, 'main', 1, '', 'sig')")
+        yield Bench(db)
+
+
+KILLED = f"the task was killed\npymw killed: {WITH_ROOM}\npymw unloadable: busy\npymw exit status: 206\n"
+
+
+@pytest.mark.parametrize(
+    ("computers", "status", "stderr", "state"),
+    [
+        (1, 0, KILLED, "failed on 1 computer: .*killed"),
+        (2, 0, KILLED, "failed on 2 computers: .*killed"),
+        (2, INIT_FAILURE, "", "failed on 2 computers: .*could not be loaded"),
+        (2, CHILD_FAILED, "", "failed on 2 computers: .*died"),
+        (1, ABORTED_VIA_GUI, "", "no computer finished it$"),
+    ],
+    ids=["killed on one", "killed on two", "not loaded", "crashed", "aborted"],
+)
+def test_a_failed_job_tells_on_how_many_computers_it_has_failed(
+    site: Site, bench: Bench, computers: int, status: int, stderr: str, state: str
+) -> None:
+    clients = [bench.client() for _ in range(computers)]
+    bench.submit("a")
+    for client in clients * 6:
+        for name in bench.ask(client):
+            client.end(name, status=status, stderr=stderr)
+        bench.ask(client, wants_work=False)
+        bench.now += 3600
+        bench.tidy()
+    site.sign_in()
+    (shown,) = re.findall('class="state bad">([^<]*)<', read(site, f"{OWNER}/failed"))
+    assert re.match(state, shown), shown
 
 
 @pytest.mark.parametrize("content", [b"", b"\x1f\x8b garbage", b"0" * 5_000_000])

@@ -111,11 +111,14 @@ def task(row: sqlite3.Row) -> str:
     return name if row["calls"] == 1 else f"{name} ({number(row['calls'])} calls)"
 
 
-def mask(number: int, errors: int) -> str:
-    """Describe the error mask of a workunit that has failed on `errors` computers."""
+def mask(number: int, computers: int) -> str:
+    """Describe the error mask of a workunit that has failed on this many computers."""
     words = [text for flag, text in _MASKS.items() if number & flag]
     if number & ErrorMask.TOO_MANY_ERRORS:
-        words.append(f"failed on {counted(errors, 'computer')}")
+        # An attempt that a volunteer has aborted, or that was never reported, is no failure.
+        words.append(
+            f"failed on {counted(computers, 'computer')}" if computers else "no computer finished it"
+        )
     return ", ".join(words) or "unknown"
 
 

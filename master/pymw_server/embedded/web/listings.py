@@ -39,8 +39,8 @@ WHERE {IS_RUNNING} AND (result.deadline, result.id) > (:deadline, :id)
 ORDER BY result.deadline, result.id LIMIT :limit"""
 _COLUMNS = f"""
 id, name, function, calls, batch, created, error_mask, canonical, target_nresults, min_quorum,
-(SELECT count(*) FROM result WHERE workunit = workunit.id AND fault IN ({Fault.TASK:d}, {Fault.HOST:d}))
-AS errors,
+(SELECT count(DISTINCT host) FROM result WHERE workunit = workunit.id
+    AND fault IN ({Fault.TASK:d}, {Fault.HOST:d}, {Fault.UNFIT:d})) AS failed_on,
 (SELECT problem FROM result WHERE workunit = workunit.id AND problem != ''
     ORDER BY id DESC LIMIT 1) AS problem,
 (SELECT problem FROM result WHERE id = workunit.canonical) AS exception"""

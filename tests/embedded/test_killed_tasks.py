@@ -5,7 +5,8 @@ from pathlib import Path
 
 import pymw
 import pytest
-from pymw_server.embedded.records import programs, waiting
+from pymw.boinc.protocol.exit_statuses import ABORTED_VIA_GUI
+from pymw_server.embedded.records import bans, hosts, programs, streaks, waiting
 from pymw_worker.boinc.exit_codes import IN_BATCH_JOB, IN_SHORTAGE, OUT_OF_MEMORY, WITH_ROOM
 
 from tests.embedded.computers import SETTINGS, Bench, Client, opened
@@ -21,9 +22,13 @@ def bench(tmp_path: Path) -> Iterator[Bench]:
         yield created
 
 
+def end_by_kill(client: Client, name: str, kind: str) -> None:
+    client.end(name, stderr=f"\npymw killed: {kind}\npymw unloadable: busy\npymw exit status: 206\n")
+
+
 def kill(bench: Bench, client: Client, name: str, kind: str) -> None:
     """Let a client report that a result was killed."""
-    client.end(name, stderr=f"\npymw killed: {kind}\npymw unloadable: busy\npymw exit status: 206\n")
+    end_by_kill(client, name, kind)
     bench.ask(client, wants_work=False)
     bench.tidy()
 
@@ -114,6 +119,33 @@ def test_a_computer_that_kills_every_call_is_slowed_down_and_named(bench: Bench)
     assert "corrected_1_0" in bench.ask(container)
 
 
+def test_it_is_slowed_down_in_the_request_that_reports_its_first_kills(bench: Bench) -> None:
+    container, _switched_off = bench.client(processors=4), bench.client()
+    bench.submit("a", 300, seconds=10_000)
+    for name in bench.ask(container):
+        end_by_kill(container, name, WITH_ROOM)
+    assert bench.ask(container) == []
+
+
+def test_a_computer_is_unreliable_from_failures_that_others_refute_until_its_next_success(
+    bench: Bench,
+) -> None:
+    failing, healthy = bench.client(), bench.client()
+
+    def is_unreliable() -> bool:
+        return streaks.is_unreliable(bench.db, hosts.read(bench.db, failing.hostid), "a", "f", bench.now)
+
+    for _ in range(2):
+        assert not is_unreliable()
+        bench.submit("a")
+        failing.end(*bench.ask(failing), status=ABORTED_VIA_GUI)
+        bench.ask(failing, wants_work=False)
+        assert bench.run(healthy, 2)
+    assert is_unreliable()
+    finish_one(bench, failing, "another")
+    assert not is_unreliable()
+
+
 def test_it_is_slowed_down_for_all_programs_once_another_computer_finishes_its_calls(bench: Bench) -> None:
     container, healthy = bench.client(), bench.client()
     bench.submit("a", 300, seconds=10_000)
@@ -145,6 +177,15 @@ def test_no_call_waits_for_a_computer_that_has_been_away_for_a_day(bench: Bench)
     assert not bench.has_failed("a_1")
     bench.now += 1200
     assert kill_all(bench, client, 240) == 1 and bench.has_failed("a_1")
+
+
+def test_a_ban_of_the_absent_computer_ends_the_wait_and_a_short_deadline_does_not(bench: Bench) -> None:
+    client, switched_off = bench.client(), bench.client()
+    bench.submit("a", delay_bound=600)
+    assert kill_all(bench, client, HOUR) >= 3 and not bench.has_failed("a_1")
+    bench.db.execute("INSERT INTO ban VALUES (?, ?)", (bans.COMPUTER, switched_off.hostid))
+    kill_all(bench, client, 240)
+    assert bench.has_failed("a_1")
 
 
 def test_no_call_waits_for_a_computer_that_is_too_small_or_takes_nothing(bench: Bench) -> None:

@@ -12,7 +12,7 @@ from pymw_worker.stay import messages
 
 from tests.embedded.fake_worker import start_workers
 
-MOST = 64  # with BEGIN, COMMIT and a new forecast, and without the statements of triggers
+MOST = 62  # with BEGIN, COMMIT and a new forecast, and without the statements of triggers
 
 
 @pytest.fixture

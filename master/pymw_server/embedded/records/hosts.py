@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 from pymw.boinc.protocol.statuses import Outcome, State
 
-from pymw_server.embedded.records.schema import HAS_LEFT
+from pymw_server.embedded.records.schema import HAS_LEFT, SUCCESS
 from pymw_server.embedded.scheduling import cards
 from pymw_server.embedded.scheduling.request import IDENTITY_PREFIX, SchedulerRequest
 from pymw_server.embedded.settings import Settings
@@ -41,9 +41,14 @@ _MOVE = (
     f"UPDATE result SET host = :host WHERE {_IS_GUEST_OF_LISTED} AND {_UNDER_OTHER_ID}",
     f"UPDATE stay SET host = :host WHERE {_LISTED} AND {_UNDER_OTHER_ID}",
 )
-_HOST = """
+_HOST = f"""
 SELECT id, account, ncpus, fpops, memory, credit, errors, last_error, quota, day, sent_that_day,
-    paused_since IS NOT NULL AS is_paused, downloading, allocation_end
+    paused_since IS NOT NULL AS is_paused, downloading, allocation_end,
+    EXISTS (SELECT 1 FROM result INDEXED BY result_problem_of_host
+        WHERE result.host = host.id AND problem != '') AS has_problems,
+    coalesce((SELECT NOT {SUCCESS} FROM result INDEXED BY result_received
+        WHERE result.host = host.id AND received IS NOT NULL
+        ORDER BY received DESC LIMIT 1), 0) AS has_just_failed
 FROM host WHERE id = ?"""
 _OTHERS = "SELECT 1 FROM host WHERE account = ? AND cpid IN (?, ?) AND id != ? LIMIT 1"
 _NEW = f"SELECT count(*) FROM host WHERE account = ? AND created > ? AND NOT {HAS_LEFT}"
@@ -66,6 +71,8 @@ class Host:
         is_paused: Whether it is known to be suspended (attendance.py).
         downloading: The program for whose files its workers wait (processor_time.py); "" for none.
         allocation_end: When its batch job reaches the time limit; None if it has none.
+        has_problems: Whether any of its results has one (problems.py). If not, it has no streak of kills.
+        has_just_failed: Whether its latest report was no success. If not, it has no failures in a row.
     """
 
     id: int
@@ -83,6 +90,8 @@ class Host:
     is_paused: bool
     downloading: str
     allocation_end: float | None = None
+    has_problems: bool = False
+    has_just_failed: bool = False
 
 
 def identify(

@@ -14,6 +14,7 @@ from itertools import takewhile
 from pymw.boinc.protocol.statuses import Outcome
 from pymw_worker.boinc.exit_codes import OUT_OF_MEMORY
 
+from pymw_server.embedded.records.hosts import Host
 from pymw_server.embedded.records.schema import SUCCESS, program_of
 from pymw_server.embedded.validation.causes import Cause
 from pymw_server.protocol import kills
@@ -102,11 +103,13 @@ def is_credible(db: sqlite3.Connection, workunit: int, host: int) -> bool:
     return len({row["workunit"] for row in _failures_in_a_row(db, host)}) < kills.SEVERAL
 
 
-def is_unreliable(db: sqlite3.Connection, host: int, program: str, function: str, now: float) -> bool:
+def is_unreliable(db: sqlite3.Connection, host: Host, program: str, function: str, now: float) -> bool:
     """Return whether a computer has lately done nothing but fail at calls which others have finished."""
+    if not host.has_just_failed:
+        return False
     refuted = [
         row
-        for row in _failures_in_a_row(db, host)
+        for row in _failures_in_a_row(db, host.id)
         if row["has_succeeded"] and (row["program"], row["function"]) == (program, function)
     ]
     return len(refuted) >= _REFUTED and now - refuted[0]["received"] < kills.PATIENCE

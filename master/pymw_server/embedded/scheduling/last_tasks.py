@@ -22,6 +22,7 @@ from dataclasses import dataclass
 from functools import cached_property
 
 from pymw_server.embedded.records import attendance, streaks, tallies
+from pymw_server.embedded.records.hosts import Host
 from pymw_server.embedded.scheduling import pauses, splitting
 from pymw_server.embedded.scheduling.crowd import Crowd
 from pymw_server.embedded.scheduling.forecast import (
@@ -133,7 +134,7 @@ class Speculation:
         self._taken.add(takeover.projection.row["workunit"])
 
     def is_for_others(
-        self, db: sqlite3.Connection, host: int, function: Function, operations: float, created: float
+        self, db: sqlite3.Connection, host: Host, function: Function, operations: float, created: float
     ) -> bool:
         """Return whether other computers would finish all unsent results clearly sooner than this one.
 
@@ -143,12 +144,12 @@ class Speculation:
         unsent = tallies.tally(db).unsent
         if unsent > _SCARCE * self.processors or function.on_card:
             return False
-        seconds = self.forecast.seconds(self.forecast.computer(host), function, operations)
+        seconds = self.forecast.seconds(self.forecast.computer(host.id), function, operations)
         if streaks.is_unreliable(db, host, function.program, function.name, self.forecast.time):
             seconds *= _UNRELIABLE
         limit = seconds / _CLEARLY_SOONER - _LEAST_GAIN
         for other in self._by_speed(function, operations):
-            if other.id == host:
+            if other.id == host.id:
                 continue
             run_time = self.forecast.seconds(other, function, operations)
             if run_time >= limit or unsent <= 0:

@@ -472,8 +472,8 @@ class Scheduler:
         if not request.wants_work:
             return resent, log_lines
         assigned, notes = list(resent), set[str]()
-        # The request's reports have changed its quota.
-        left_today = hosts.left_today(hosts.read(db, host.id), self.settings, now)
+        after_reports = hosts.read(db, host.id)  # they have changed its quota and its streaks
+        left_today = hosts.left_today(after_reports, self.settings, now)
         # Cards come first: the limits of a reply and of a day are for all tasks together.
         for cards in (*request.computer.cards, None):
             asked = cards or request
@@ -490,7 +490,7 @@ class Scheduler:
             share = 0.0 if is_contested else share_of(db, host, workload, self.settings.next_rpc_delay, now)
             wanted = WorkRequest(
                 request=request,
-                host=host,
+                host=after_reports,
                 versions=versions,
                 limit=limit,
                 workload=workload,

@@ -133,7 +133,7 @@ class WorkRequest:
 
     Attributes:
         request: as the client sent it.
-        host: the computer.
+        host: the computer, as it is after the request's reports.
         versions: its app versions, by runtime.
         limit: the maximum number of results.
         workload: the tasks that it already has.
@@ -252,7 +252,7 @@ class _Search:
         if function not in self._left:
             operations = speculation.forecast.pace(function).operations * row["calls"]
             operations = operations or offer.workunit.rsc_fpops_est
-            if speculation.is_for_others(db, self.wanted.host.id, function, operations, row["created"]):
+            if speculation.is_for_others(db, self.wanted.host, function, operations, row["created"]):
                 self._left.add(function)
         return function in self._left
 
@@ -334,7 +334,7 @@ class ResultQueue:
         """Assign results to a computer, and add them to its workload. Call it in a transaction."""
         skips = self._skips_of(wanted.host.id)
         skips.review(wanted.request.computer, now)
-        search = _Search(wanted, skips, kills.Bars(db, wanted.host.id, self._per_account, now), now)
+        search = _Search(wanted, skips, kills.Bars(db, wanted.host, self._per_account, now), now)
         self._take_in_turns(db, search, now)
         if not search.is_busy():
             late = wanted.speculation.late(wanted.host.id, bool(wanted.cards), wanted.latency)
@@ -434,7 +434,7 @@ class ResultQueue:
         if takeover is not None:
             is_worth_it = takeover.has_stalled_for_long or not (
                 _is_costly(db, row, offer, wanted)
-                or streaks.is_unreliable(db, wanted.host.id, row["program"], row["function"], now)
+                or streaks.is_unreliable(db, wanted.host, row["program"], row["function"], now)
             )
             return offer if obstacle is None and is_worth_it else _Choice.FOR_OTHERS
         if obstacle is not _Choice.UNSUITABLE and search.leaves(db, row, offer):

@@ -117,15 +117,17 @@ class Bars:
     """Keeps workunits from a computer because of its kills, during one request for work.
 
     Args:
+        host: As it is after the request's reports.
         per_account: The setting one_result_per_account.
     """
 
-    def __init__(self, db: sqlite3.Connection, host: int, per_account: bool, now: float) -> None:
+    def __init__(self, db: sqlite3.Connection, host: hosts.Host, per_account: bool, now: float) -> None:
         self._db = db
-        self._host = host
+        self._host = host.id
         self._per_account = per_account
         self._now = now
-        self._streaks: dict[tuple[str, str], streaks.Streak] | None = None  # read when they first matter
+        # None until they first matter.
+        self._streaks: dict[tuple[str, str], streaks.Streak] | None = None if host.has_problems else {}
         self._slowed: dict[tuple[str, str], float] = {}  # so that a long queue is skipped quickly
 
     def until(self, row: sqlite3.Row, is_retry: bool) -> float:

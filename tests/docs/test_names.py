@@ -10,6 +10,7 @@ import sys
 from pathlib import Path
 
 import pytest
+from pymw.tasks.options import DECLARATIONS
 
 from tests.docs.blocks import PAGES, ROOT, anchors_of, blocks_of, inline_code_of, name_of
 
@@ -98,6 +99,13 @@ def test_files_that_a_page_names_are_there(page: str) -> None:
     assert len(words) > 10
     gone = [word for word in words if not any(f"/{word}" in path for path in files_of_the_repository())]
     assert gone == []
+
+
+def test_the_table_of_options_has_each_option_of_tasks() -> None:
+    page = (ROOT / "docs/scientists/programs.md").read_text(encoding="utf-8")
+    first_cells = " ".join(re.findall(r"(?m)^\| (`[^|]*)\|", page))
+    unlisted = [name for name in DECLARATIONS if f"`{name}`" not in first_cells]
+    assert not unlisted, f"add {unlisted} to the table of options in docs/scientists/programs.md"
 
 
 @pytest.mark.parametrize("page", PAGES, ids=name_of)

@@ -4,12 +4,14 @@ import errno
 
 import pytest
 from pymw.spot_checks import treatments
+from pymw.tasks.options import Options
 from pymw_worker import names
 from pymw_worker.formats import arguments, container, outcome
 from pymw_worker.formats.arguments import WorkerOptions
 from pymw_worker.formats.shared_disk import Wish
 from pymw_worker.supervisor import job_options, python_process, wasi_process
 
+from tests.master.interfaces.options import EXAMPLES as USES
 from tests.worker.job import RETURN
 
 FIELDS = sorted(name for name in vars(WorkerOptions) if not name.startswith("_"))
@@ -33,6 +35,8 @@ EXAMPLES = {
     "map_name": "map",
     "wish": Wish("python", "3.11", [], "/", "", ["call"], [], True),
 }
+# The fields that do not come from a task's options alone. Spot checks never see them, so cannot refuse them.
+OF_INTERFACES = {"run", "agreement", "live", "most", "most_returned", "keep", "map_name", "wish"}
 
 
 def file_with(**options):
@@ -56,6 +60,19 @@ def test_each_option_is_read_as_it_was_written(name):
     else:
         assert value == (arguments.UNREAD if name == "wish" else EXAMPLES[name])
     assert getattr(arguments.read_options(file_with()), name) == getattr(WorkerOptions, name)
+
+
+def test_the_task_s_process_accepts_a_file_with_all_options():
+    """If this fails, list the new member in arguments.read."""
+    assert arguments.read(file_with(**EXAMPLES)).task == "task"
+
+
+@pytest.mark.parametrize("name", sorted(set(FIELDS) - OF_INTERFACES))
+def test_the_master_passes_each_option_on(name):
+    values = [getattr(Options(**use).for_worker(), name) for use in USES.values()]
+    assert any(value != getattr(WorkerOptions, name) for value in values), (
+        f"Options.for_worker must set {name} for one of the EXAMPLES in tests/master/interfaces/options.py"
+    )
 
 
 @pytest.mark.parametrize("fact", ["0", "-1", "nan", "soon"])

@@ -123,11 +123,13 @@ class EachOption:
         if master._interface.kind is Interfaces.MULTICORE:  # tests/master/test_cores.py
             shown.add("cores")
         if master._interface.kind is not Interfaces.USERS_OWN:  # they say by flags what they support
-            assert set(_with(Support.ACTS, master)) - shown == set()
+            unshown = sorted(set(_with(Support.ACTS, master)) - shown)
+            assert not unshown, f"this interface declares that it acts on {unshown}: add a test with @shows"
 
     @pytest.mark.sample
     def test_an_option_that_it_does_not_support_is_refused(self, master: pymw.Master) -> None:
-        assert EXAMPLES.keys() == DECLARATIONS.keys()
+        unmatched = sorted(EXAMPLES.keys() ^ DECLARATIONS.keys())
+        assert not unmatched, f"EXAMPLES must have one entry for each field of Options: see {unmatched}"
         for option in _with(Support.REFUSES, master):
             with pytest.raises(errors.FunctionError, match=next(iter(EXAMPLES[option]))):
                 master.options(**EXAMPLES[option]).submit(same, 1)

@@ -4,7 +4,7 @@ import pickle
 import threading
 
 import pytest
-from pymw import results
+from pymw import TaskError, results
 from pymw.interfaces.pool import returned
 from pymw.results.untrusted import program_classes
 from pymw.tasks import ending
@@ -117,3 +117,30 @@ def test_it_keeps_exactly_its_class_if_its_text_cannot_need_that_part():
     original.net = Net()
     error = from_volunteer(original)
     assert (type(error), str(error)) == (Guarded, "stuck") and not callable(error.net)
+
+
+class Final(type):
+    def mro(cls):
+        for base in cls.__bases__:
+            if isinstance(base, Final):
+                raise base.objection("it is final")
+        return super().mro()
+
+
+class Sealed(Diverged, metaclass=Final):
+    objection = TypeError
+
+
+class Closed(Diverged, metaclass=Final):
+    objection = RuntimeError
+
+
+@pytest.mark.parametrize("cls", [Sealed, Closed])
+def test_a_class_that_forbids_subclasses_gives_way_to_a_task_error_and_the_chain_stays(cls):
+    original = KeyError("outer")
+    original.__cause__ = cls(Net())
+    original.__cause__.__cause__ = OSError(2, "gone")
+    error = from_volunteer(original)
+    assert type(error) is KeyError and type(error.__cause__) is TaskError
+    assert str(error.__cause__) == rf"{__name__}.{cls.__name__}: small\x1b"
+    assert type(error.__cause__.__cause__) is FileNotFoundError

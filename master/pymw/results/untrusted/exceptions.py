@@ -103,13 +103,18 @@ def has_own_text(cls: type) -> bool:
 def kept_printable(error: BaseException, words: str) -> BaseException:
     """Return an exception that lacks a part, or a copy that shows `words` if printing needs that part.
 
-    Trying to print it would run code with a stranger's data, so each one that may need it is copied.
+    Trying to print it would run code with a stranger's data, so each one that may need it is copied. The
+    copy is a TaskError if the class can have no subclass.
     """
     _, (cls, args, attributes, chain) = raised.by_class(error)
     if ATOMS.issuperset(map(type, args)) and not has_own_text(cls):
         return error
-    copy: BaseException = raised.build(raised.printable_subclass(cls), args, attributes, chain)
-    raised.show_message(copy, visible(words))
+    try:
+        copy: BaseException = raised.build(raised.printable_subclass(cls), args, attributes, chain)
+        raised.show_message(copy, visible(words))
+    except Exception:  # a metaclass may forbid subclasses, with any error
+        shown = raised.shown_as(cls.__module__, cls.__qualname__, words)
+        copy = raised.build(raised.substitute, (visible(shown),), {}, chain)
     return copy
 
 

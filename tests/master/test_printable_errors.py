@@ -119,6 +119,19 @@ def test_it_keeps_exactly_its_class_if_its_text_cannot_need_that_part():
     assert (type(error), str(error)) == (Guarded, "stuck") and not callable(error.net)
 
 
+@pytest.mark.parametrize("cls", [ValueError, Guarded])
+def test_it_keeps_exactly_its_class_if_a_stand_in_can_show_that_part(cls):
+    error = from_volunteer(cls("stuck", {"nets": [Net(), Net()]}, (1, 2)))
+    assert type(error) is cls and str(error).count("Net(name=") == 2
+
+
+def test_it_shows_the_worker_s_message_if_a_stand_in_cannot_be_shown():
+    cyclic, nested = Net(), Net()
+    cyclic.root, nested.study = cyclic, Study(Net())
+    for net in (cyclic, nested):
+        assert str(from_volunteer(ValueError(net))) == f"<{__name__}.Net object>"
+
+
 class Final(type):
     def mro(cls):
         for base in cls.__bases__:

@@ -27,6 +27,7 @@ from pymw.results.untrusted.limits import Limits
 from pymw.tasks import ending
 from pymw.tasks.ending import Ending
 from pymw_worker.pickling import values
+from pymw_worker.pickling.raised import Printable
 
 
 class Rule:
@@ -241,13 +242,21 @@ def test_an_unlisted_function_may_not_stand_in_for_a_method(tmp_path, name):
     read_untrusted(data, [*ALLOW, Model.save])
 
 
-def test_a_raised_exception_keeps_its_class_but_not_the_function(tmp_path):
-    raised = having(Failed(), template="{}")
+class Stuck(Exception):
+    """Python makes its text."""
+
+
+@pytest.mark.parametrize("cls", [ValueError, Stuck, Failed])
+def test_a_raised_exception_keeps_its_class_but_not_the_function(tmp_path, cls):
+    raised = having(cls(), template="{}")
     raised.args = ("no root", Model(tmp_path / "thesis").save)
     end = Ending(ending.EXCEPTION, values.dumps(raised))
     _, error = results.value_of(end, results.untrusted_reader(ALLOW))
-    assert isinstance(error, Failed) and error.args[0] == "no root"
-    assert not callable(error.args[1])
+    if cls is Failed:  # only running its own __str__ could show whether that needs the function
+        assert type(error).__bases__ == (Printable, Failed)
+    else:
+        assert type(error) is cls and "Model.save" in str(error)
+    assert error.args[0] == "no root" and not callable(error.args[1])
 
 
 @pytest.mark.parametrize("cls", [RenderHandle, RenderLabel])

@@ -101,14 +101,11 @@ def has_own_text(cls: type) -> bool:
 
 
 def kept_printable(error: BaseException, words: str) -> BaseException:
-    """Return an exception that lacks a part, or a copy that shows `words` if printing needs that part.
+    """Copy an exception that lacks a part, so that it shows `words` if printing needs that part.
 
-    Trying to print it would run code with a stranger's data, so each one that may need it is copied. The
-    copy is a TaskError if the class can have no subclass.
+    The copy is a TaskError if the class can have no subclass.
     """
     _, (cls, args, attributes, chain) = raised.by_class(error)
-    if ATOMS.issuperset(map(type, args)) and not has_own_text(cls):
-        return error
     try:
         copy: BaseException = raised.build(raised.printable_subclass(cls), args, attributes, chain)
         raised.show_message(copy, visible(words))

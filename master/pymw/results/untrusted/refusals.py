@@ -8,16 +8,20 @@ from functools import cache
 from importlib.machinery import PathFinder
 from typing import Any
 
+from pymw_worker.pickling import raised
+
 from pymw.errors import UntrustedResult
 from pymw.programs.own_modules.module_origin import is_installed, is_of_pymw
 from pymw.results.untrusted import exceptions, functions, libraries, program_classes
 from pymw.results.untrusted.classes import can_be_allowed, can_be_called, can_be_completed
-from pymw.results.untrusted.nesting import contents_with
+from pymw.results.untrusted.limits import size_of
+from pymw.results.untrusted.nesting import ATOMS, contents_with
 from pymw.results.untrusted.placeholders import Key, Name, Refusal
 from pymw.results.untrusted.stand_ins import StandIn, StandInReader
 
 _DEEPEST = 10  # packages in each other; each costs a search, for every name that a stranger sends
 _SHOWN = 5  # classes in a message
+_PLAINLY_SHOWN = (tuple, list, dict, set, frozenset, StandIn)
 _AS_VALUE = " as a value"
 _OF_FUNCTIONS = ". A stranger can then make such a function run, so it must be harmless with any arguments"
 _OF_FINALIZERS = ". The __del__ of such a class then runs, so it must be harmless with any attributes"
@@ -73,10 +77,32 @@ class Tolerant(StandInReader):
             if type(error) is Refusal and cls is not None and not error.how and not can_be_called(cls):
                 error.how = "by a call of it"
             return self._refused(error, called, args)
-        if called.key == exceptions.BY_NAME and (self._unmissed or self._misses_unlisted):
+        lacks_part = self._unmissed or self._misses_unlisted
+        if called.key == exceptions.BY_NAME and lacks_part and not self._surely_prints(built):
             _, _, words, *_ = args
             return exceptions.kept_printable(built, words)
         return built
+
+    def _surely_prints(self, error: BaseException) -> bool:
+        """Return whether only Python and stand-ins make the text of an exception.
+
+        Other code may need what was left out. Trying it would run that code with a stranger's data.
+        """
+        if exceptions.has_own_text(type(error)):
+            return False
+        _, (_, args, *_) = raised.by_class(error)
+        waiting: list[Any] = [args]
+        met = set[int]()
+        while waiting:
+            part = waiting.pop()
+            # The text of a stand-in that contains itself has no end.
+            if type(part) not in _PLAINLY_SHOWN or (type(part) is StandIn and id(part) in met):
+                return False
+            if id(part) not in met:
+                met.add(id(part))
+                self._budget.spend(size_of(part))
+                waiting += [each for each in self._contents(part) if type(each) not in ATOMS]
+        return True
 
     def _new(self, cls: Any, args: Any, *keywords: Any) -> Any:
         try:

@@ -544,6 +544,16 @@ def test_an_expression_that_would_be_unusable_is_refused():
             read_untrusted(values.dumps(value))
 
 
+@pytest.mark.parametrize("kind", ["Graph", "DiGraph", "MultiGraph", "MultiDiGraph"])
+def test_an_exception_may_have_a_graph_and_its_views(kind):
+    networkx = import_module("networkx")
+    graph = networkx.path_graph(3, getattr(networkx, kind))
+    error = ValueError(graph, graph.nodes, graph.edges, graph.degree)
+    found = read_untrusted(values.dumps(error))
+    assert type(found) is ValueError and repr(found.args[1:]) == repr(error.args[1:])
+    assert networkx.utils.graphs_equal(found.args[0], graph)
+
+
 def test_offsets_beyond_a_buffer_are_refused():
     build, parts = import_module("awkward").Array([[1, 2], [3]]).__reduce_ex__(3)
     parts[2]["node0-offsets"] = np.array([0, 1 << 30, 3])

@@ -33,6 +33,10 @@ DATA = {
     "networkx.classes.coreviews.AtlasView",
     "networkx.classes.coreviews.UnionAtlas",
     "networkx.classes.coreviews.FilterAtlas",
+    # A call of these only counts edges, or makes another view.
+    "networkx.classes.reportviews.DiDegreeView",
+    "networkx.classes.reportviews.NodeView",
+    "networkx.classes.reportviews.OutMultiEdgeView",
 }
 STATES = {
     "networkx.classes.graph.Graph": _graph,

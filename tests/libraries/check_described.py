@@ -10,6 +10,7 @@ import random
 import sys
 import uuid
 from importlib import import_module
+from types import SimpleNamespace
 
 import numpy as np
 import pytest
@@ -552,6 +553,46 @@ def test_an_exception_may_have_a_graph_and_its_views(kind):
     found = read_untrusted(values.dumps(error))
     assert type(found) is ValueError and repr(found.args[1:]) == repr(error.args[1:])
     assert networkx.utils.graphs_equal(found.args[0], graph)
+
+
+class Failed(Exception):
+    def __str__(self):
+        return str(self.template.format(self.path))
+
+
+def test_printing_an_exception_cannot_make_sympy_evaluate_text(tmp_path):
+    sympy = import_module("sympy")
+    x = sympy.Symbol("x")
+    marker = tmp_path / "evaluated"
+    for part in (sympy.Poly(x + 1), sympy.Lambda(x, sympy.sin(x)), sympy.EXRAW):
+        error = Failed()
+        error.template, error.path = SimpleNamespace(format=part), f"open({str(marker)!r}, 'w').close() or 1"
+        data = values.dumps(error)
+        marker.unlink()  # the worker has asked the exception for its text
+        with pytest.raises(UntrustedResult, match=r"callable sympy\S+ in an exception") as refused:
+            read_untrusted(data)
+        assert isinstance(refused.value.raised, Failed) and str(refused.value.raised)
+        assert not marker.exists()
+
+
+def test_sympy_s_callable_objects_may_be_values_and_keys():
+    sympy = import_module("sympy")
+    x = sympy.Symbol("x")
+    keys = [sympy.Poly(x + 1), sympy.Lambda(x, x + 1), import_module("sympy.combinatorics").Permutation(1, 2)]
+    value = {key: [key, sympy.Matrix([x])] for key in [x, *keys]}
+    assert read_untrusted(values.dumps(value)) == value
+
+
+class Finalized:
+    def __del__(self): ...
+
+
+def test_sympy_s_callable_objects_do_not_spoil_the_advice_about_another_class():
+    sympy = import_module("sympy")
+    x = sympy.Symbol("x")
+    value = [sympy.ImageSet(sympy.Lambda(x, 2 * x), sympy.Integers), Finalized()]
+    with pytest.raises(UntrustedResult, match=r"allow=\[Finalized\]"):
+        read_untrusted(values.dumps(value))
 
 
 def test_offsets_beyond_a_buffer_are_refused():

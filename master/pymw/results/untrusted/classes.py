@@ -159,7 +159,8 @@ class Classes:
     def is_unlisted_callable(self, cls: type) -> bool:
         """Return whether a call of an instance runs code for which neither user nor description vouches."""
         own = program_classes.definer(cls, "__call__")
-        if own is None or libraries.is_data(own) or libraries.is_kind_of_data(cls):
+        # A described base is not enough: sympy's Poly adds a `__call__` that evaluates text.
+        if own is None or libraries.is_data(own):
             return False
         return cls not in self._classes.values() and not issubclass(cls, enum.Enum)
 

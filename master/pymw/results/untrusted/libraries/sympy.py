@@ -64,7 +64,8 @@ def _compound(cls: Any, parts: tuple[Any, ...], options: dict[str, Any]) -> Any:
     """Return an expression that consists of other expressions, without evaluating it."""
     parts = tuple(sympy.Tuple(*part) if _is_limits(part) else part for part in parts)
     if options or not _can_consist_of(cls, parts):
-        raise refusal(f"{cls.__module__}.{cls.__qualname__}", "of something other than expressions")
+        name = f"{cls.__module__}.{cls.__qualname__}"
+        raise refusal(name, "of something other than expressions", checked=True)
     if issubclass(cls, sympy.Poly):
         return _polynomial(cls, *parts)
     is_operation = issubclass(cls, AssocOp) and not issubclass(cls, LatticeOp | sympy.MatrixExpr)

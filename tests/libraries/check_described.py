@@ -564,7 +564,7 @@ def test_printing_an_exception_cannot_make_sympy_evaluate_text(tmp_path):
     sympy = import_module("sympy")
     x = sympy.Symbol("x")
     marker = tmp_path / "evaluated"
-    for part in (sympy.Poly(x + 1), sympy.Lambda(x, sympy.sin(x)), sympy.EXRAW):
+    for part in (sympy.Poly(x + 1), sympy.Lambda(x, sympy.sin(x)), sympy.EXRAW, sympy.Function("f")):
         error = Failed()
         error.template, error.path = SimpleNamespace(format=part), f"open({str(marker)!r}, 'w').close() or 1"
         data = values.dumps(error)
@@ -579,8 +579,10 @@ def test_sympy_s_callable_objects_may_be_values_and_keys():
     sympy = import_module("sympy")
     x = sympy.Symbol("x")
     keys = [sympy.Poly(x + 1), sympy.Lambda(x, x + 1), import_module("sympy.combinatorics").Permutation(1, 2)]
-    value = {key: [key, sympy.Matrix([x])] for key in [x, *keys]}
+    f = sympy.Function("f")
+    value = {key: [key, sympy.Matrix([x])] for key in [x, f, f(x).diff(x), *keys]}
     assert read_untrusted(values.dumps(value)) == value
+    assert read_untrusted(values.dumps(ValueError(f(x) + 1))).args == (f(x) + 1,)
 
 
 class Finalized:
@@ -590,7 +592,7 @@ class Finalized:
 def test_sympy_s_callable_objects_do_not_spoil_the_advice_about_another_class():
     sympy = import_module("sympy")
     x = sympy.Symbol("x")
-    value = [sympy.ImageSet(sympy.Lambda(x, 2 * x), sympy.Integers), Finalized()]
+    value = [sympy.ImageSet(sympy.Lambda(x, 2 * x), sympy.Integers), sympy.Function("f")(x) + 1, Finalized()]
     with pytest.raises(UntrustedResult, match=r"allow=\[Finalized\]"):
         read_untrusted(values.dumps(value))
 

@@ -266,7 +266,10 @@ class Interpreter(BasicOpcodes):
             raise refusal(type(called).__name__, "as a function")
         self._pay(args)
         if (described := libraries.call(called.key)) is not None:
-            return accounting.call(described, called.name, self._with_classes(args), self._budget)
+            made = accounting.call(described, called.name, self._with_classes(args), self._budget)
+            if callable(made):
+                self._admit_callable(type(made))
+            return made
         if called.key == _UNKNOWN_PART and args and type(args[0]) is str:
             raise refusal(args[0], "that PyMW would lose")
         if called.key == _SUBCLASS:
@@ -285,6 +288,12 @@ class Interpreter(BasicOpcodes):
         if libraries.new(cls) is not None:
             return self._new(called, args)
         return self._classes.call(cls, args, self._hashing)
+
+    def _admit_callable(self, cls: type) -> None:
+        """Treat a callable object that a description has made like one whose class the pickle names."""
+        key = cls.__module__, cls.__qualname__
+        if self._classes.is_unlisted_callable(cls) and self._unlisted_callable(key, cls) is None:
+            raise refusal(name_of(cls))
 
     def _with_classes(self, args: tuple[Any, ...]) -> tuple[Any, ...]:
         """Return the arguments with classes in the place of their names, where these are data."""

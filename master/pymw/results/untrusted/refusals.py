@@ -105,6 +105,9 @@ class Tolerant(StandInReader):
         return True
 
     def _new(self, cls: Any, args: Any, *keywords: Any) -> Any:
+        if type(cls) is StandIn and isinstance(args, tuple):  # for a class that a description makes
+            self._pay(args)
+            return StandIn("object", [cls, *self._to_value(args)])
         try:
             return super()._new(cls, args, *keywords)
         except Exception as error:

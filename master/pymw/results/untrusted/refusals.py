@@ -25,7 +25,10 @@ _PLAINLY_SHOWN = (tuple, list, dict, set, frozenset, StandIn)
 _AS_VALUE = " as a value"
 _OF_FUNCTIONS = ". A stranger can then make such a function run, so it must be harmless with any arguments"
 _OF_FINALIZERS = ". The __del__ of such a class then runs, so it must be harmless with any attributes"
-_OF_CALLABLES = ". A stranger can then make its __call__ run, so that must be harmless with any attributes"
+_OF_CALLABLES = (
+    ". A stranger can then make its __call__ run, so that must be harmless with any attributes and arguments."
+    " If in doubt, let the task put a string in the place of the value that has this object"
+)
 
 
 class Tolerant(StandInReader):

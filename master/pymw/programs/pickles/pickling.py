@@ -45,6 +45,7 @@ from pymw.programs.pickles import (
     library_members,
     library_objects,
     own_annotations,
+    precise_numbers,
     rebuilding,
     synchronizers,
     tensors,
@@ -90,6 +91,7 @@ class ProgramPickler(cloudpickle.Pickler):  # type: ignore[misc]
         self._protocol = pickle.HIGHEST_PROTOCOL if protocol is None else protocol
         self._reducers: dict[type, Callable[[Any], Any] | None] = {}  # dispatch_table itself is slow
         self._omitting_types: set[type] = set()  # those of _reducers whose pickles omit attributes
+        self._rounded_types: set[type] = set()  # those whose pickles lose digits
         self._added_attributes = added_attributes.Sender(self.is_for_keys)
         self._allowed_lock_ids: set[int] = set()
         storing = mapped_data.current()
@@ -255,6 +257,10 @@ class ProgramPickler(cloudpickle.Pickler):  # type: ignore[misc]
             reduction = reducer(obj) if reducer else obj.__reduce_ex__(self._protocol)
         if is_first and reducer is None and lost_classes.is_lost(obj, reduction):
             self.references.lost_classes.add(kind)
+        if is_first and not self.is_for_keys and precise_numbers.are_rounded_by(reduction):
+            self._rounded_types.add(kind)
+        if kind in self._rounded_types:
+            return precise_numbers.completed(reduction)
         return self._added_attributes.completed(obj, reduction) if kind in self._omitting_types else reduction
 
     def _reduce_pipe(self, connection: Any) -> Any:

@@ -1,8 +1,10 @@
 """The used copy of a large variable is freed before the next one is loaded."""
 
 import sys
+from types import SimpleNamespace
 
 import pytest
+from pymw_worker.task_process import old_copies
 
 from tests.master.programs import write
 from tests.support import warm_python
@@ -57,6 +59,36 @@ def run(folder, text, interface="multicore"):
 def test_no_old_copy_is_left_when_the_next_one_is_loaded(tmp_path, holder, interface):
     text = f"{holder}\nprint(list(master.map(embed, range(5), chunksize=5)))"
     assert run(tmp_path, text, interface) == [str([(1, 0)] * 5)]
+
+
+@pytest.mark.parametrize("interface", ["multicore", *more("generic")])
+def test_the_copies_in_an_attribute_of_a_class_do_not_pile_up(tmp_path, interface):
+    """Loading may read the attribute, so the last copy is still there."""
+    text = """
+class Lab: model = Model()
+def embed(n): return Lab.model.embed(n)
+print(list(master.map(embed, range(8), chunksize=8)))
+"""
+    assert run(tmp_path, text, interface) == [str([(1, 0)] + [(1, 1)] * 7)]
+
+
+def test_an_attribute_without_cycles_causes_no_collection_for_each_call(tmp_path):
+    text = """
+class Lab: model = Model(has_cycle=False)
+def collections(n): return Lab.model.embed(0) and gc.get_stats()[2]["collections"]
+counts = list(master.map(collections, range(12), chunksize=12))
+print(counts[-1] - counts[3] <= 1)
+"""
+    assert run(tmp_path, text) == ["True"]
+
+
+def test_a_process_remembers_the_trials_of_a_bounded_number_of_functions(monkeypatch):
+    monkeypatch.setattr(old_copies, "_futile_trials", {})
+    monkeypatch.setattr(old_copies, "gc", SimpleNamespace(collect=lambda: 0, get_stats=list))  # it is slow
+    for number in range(2500):
+        state = SimpleNamespace(__name__=f"step_{number}", assign=lambda variables, values: None)
+        old_copies.OldCopies(1).free(state, SimpleNamespace(), [])
+    assert 0 < len(old_copies._futile_trials) <= 1000
 
 
 def test_only_large_old_copies_with_cycles_cause_a_full_collection_for_each_call(tmp_path):

@@ -16,6 +16,7 @@ VERSION = 1
 
 MOST_BYTES = 8 << 20  # of the used copies of one group
 _TRIALS = 2  # of finding cycles; a library may keep the first copy that it has seen
+_MOST_TOPICS = 1000  # in _futile_trials; a program may make up any number of names
 
 # By function's name and variables. A loop may send a new state of the same function for each call.
 _futile_trials = {}
@@ -34,7 +35,9 @@ class OldCopies(object):
         self._size = size
         self._promotions = None  # as they were before the present copies were loaded
         self._bytes = 0
-        self._has_cycles = False
+        self._has_cycles = False  # whether emptying the variables leaves some
+        self._has_late_cycles = False  # whether replacing those that may not be emptied does
+        self._late_trial = None  # its topic, if one is due
 
     def add_one(self, further_bytes=0):
         """Count a copy that a call has used; return whether it is time to `free` them."""
@@ -45,7 +48,7 @@ class OldCopies(object):
         """Set variables of a program_state.State's group to None, and free what they had."""
         topic = state.__name__, tuple(variables)
         futile_trials = _futile_trials.get(topic, 0)
-        is_trial = futile_trials < _TRIALS and not self._has_cycles
+        is_trial = futile_trials < _TRIALS and not (self._has_cycles or self._has_late_cycles)
         if is_trial:
             gc.collect()  # the calls' own garbage must not count
         plain = [variable for variable in variables if _may_be_emptied(variable, state)]
@@ -53,15 +56,31 @@ class OldCopies(object):
         group.companions = None
         if is_trial:
             self._has_cycles = gc.collect() > 0
-            _futile_trials[topic] = 0 if self._has_cycles else futile_trials + 1
+            _note_futile_trials(topic, 0 if self._has_cycles else futile_trials + 1)
         elif self._has_cycles:
             are_young = self._promotions == _count_promotions()
             gc.collect(1 if are_young else 2)
         self._promotions = _count_promotions()
+        self._late_trial = topic if is_trial and len(plain) < len(variables) else None
+
+    def free_replaced(self):
+        """Free the copy that `free` had to leave, as in a class's attribute, now that the next is loaded."""
+        topic, self._late_trial = self._late_trial, None
+        if topic is None and not self._has_late_cycles:
+            return
+        if gc.collect() > 0 and topic is not None:
+            self._has_late_cycles = True
+            _note_futile_trials(topic, 0)
 
     def note_replacement(self):
         """Take note that the variables have their next copy, or get it before any call."""
         self._bytes = 0
+
+
+def _note_futile_trials(topic, count):
+    if topic not in _futile_trials and len(_futile_trials) >= _MOST_TOPICS:
+        _futile_trials.clear()  # that only costs more trials
+    _futile_trials[topic] = count
 
 
 def _count_promotions():

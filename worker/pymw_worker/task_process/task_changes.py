@@ -346,6 +346,7 @@ class TaskChanges(object):
                 self._stale.add(group)  # until the loading has succeeded
             self._state.load(group)
             self._stale.discard(group)
+            self._old_copies[group].free_replaced()
             self._old_copies[group].note_replacement()
             self._cost.add(COSTLY_VARIABLE, group, began)
 

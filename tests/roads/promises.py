@@ -80,6 +80,30 @@ def values(trip: Trip) -> None:
     assert "Warning" not in trip.output
 
 
+@promise("what-travels.md#objects-that-cannot-be-sent")
+def opened_again(trip: Trip) -> None:
+    """A handle needs an object that it does not own, as a model of SQLAlchemy needs the related ones."""
+    trip.run("""
+        import gc, sqlite3, weakref
+
+        class Doubler:
+            def __call__(self, cursor, row):
+                return 2 * row[0]
+
+        DOUBLER = Doubler()
+        db = sqlite3.connect(":memory:")
+        db.row_factory = weakref.proxy(DOUBLER)
+
+        def call(number):
+            begin(number)
+            gc.collect()
+            return db.execute("select ?", [number]).fetchone()
+
+        driver.run(call)
+    """)
+    trip.expect([2 * number for number in NUMBERS])
+
+
 @promise("what-travels.md#settings")
 def settings(trip: Trip) -> None:
     trip.run("""

@@ -39,7 +39,7 @@ from pymw_worker.formats import bundle
 from pymw.errors import ArgumentError, FunctionError
 from pymw.files import listed_patterns
 from pymw.files.file_names import name_in_home, relative_name
-from pymw.files.spool import Content, Spool
+from pymw.files.spool import PIECE, Content, Spool
 
 AnyPath = str | PathLike[str]
 Files = Mapping[str, AnyPath] | Iterable[AnyPath]
@@ -181,7 +181,7 @@ def read(files: Files) -> DataFiles:
         except OSError as error:
             if listed_patterns.is_pattern(str(path)):
                 raise FunctionError(f"files holds the pattern {path}, which matches no file") from None
-            raise FunctionError(f"the data file {path} cannot be read: {error.strerror}") from error
+            raise _cannot_read(path, error) from error
         times.append(f"{int(status.st_mtime)} {name}")
         if is_executable:
             executables[name] = path
@@ -220,7 +220,7 @@ def _all_entries(files: Files) -> list[_Entry]:
     try:
         return [entry for name, path in paths_by_name.items() for entry in _entries(name, Path(path))]
     except OSError as error:
-        raise FunctionError(f"the data file {error.filename} cannot be read: {error.strerror}") from error
+        raise _cannot_read(error.filename, error) from error
 
 
 def _spool_for(entries: list[_Entry]) -> Spool | None:
@@ -238,16 +238,29 @@ def _spool_for(entries: list[_Entry]) -> Spool | None:
 
 
 def _copy(path: Path, spool: Spool) -> Content:
-    """Return a copy of a file as it is now. Raises OSError if it cannot be read, and FunctionError."""
+    """Return a copy of a file as it is now. Raises FunctionError."""
     key = stamp(path), os.getpid()  # a fork would share the position in the spool with its parent
     copy = _copies.get(key)
     if copy is None:
-        data = path.read_bytes()
         try:
-            copy = _copies[key] = spool.add(data)
+            copy = _copies[key] = spool.add(_pieces_of(path))
         except OSError as error:
             raise _cannot_spool(error) from error
     return copy
+
+
+def _pieces_of(path: Path) -> Iterator[bytes]:
+    """Yield a file's bytes. Raises FunctionError, which tells its errors from those of the spool."""
+    try:
+        with path.open("rb") as file:
+            while piece := file.read(PIECE):
+                yield piece
+    except OSError as error:
+        raise _cannot_read(path, error) from error
+
+
+def _cannot_read(path: AnyPath, error: OSError) -> FunctionError:
+    return FunctionError(f"the data file {path} cannot be read: {error.strerror}")
 
 
 def _cannot_spool(error: OSError) -> FunctionError:

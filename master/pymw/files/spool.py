@@ -8,11 +8,12 @@ piece.
 
 from __future__ import annotations
 
+import hashlib
 import os
 import tempfile
 import threading
 import weakref
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from functools import partial
 
@@ -20,14 +21,20 @@ from pymw_packager import hashing
 from pymw_worker import text
 from pymw_worker.formats import container, manifest
 
+PIECE = 1 << 16  # bytes of a file that are copied at once, so that the same memory serves for all pieces
+
 
 @dataclass(frozen=True)
 class Content:
-    """Bytes that need not be in memory. `read` returns them, and may raise OSError."""
+    """Bytes that need not be in memory.
+
+    `read` returns them. If they can be read piece by piece, `pieces` does that. Both may raise OSError.
+    """
 
     nbytes: int
     sha256: str
     read: Callable[[], bytes] = field(repr=False, compare=False)
+    pieces: Callable[[], Iterator[bytes]] | None = field(default=None, repr=False, compare=False)
 
 
 Keep = Callable[[bytes], Content]  # `in_memory`, or the method `add` of a Spool
@@ -51,14 +58,25 @@ class Spool:
         self._lock = threading.Lock()
         weakref.finalize(self, self._file.close).atexit = False  # tasks may still be sent at the end
 
-    def add(self, data: bytes) -> Content:
-        """Write data at the end. Raises OSError."""
+    def add(self, data: bytes | Iterable[bytes]) -> Content:
+        """Write data, or their pieces, at the end. Raises OSError."""
+        digest = hashlib.sha256()
+        nbytes = 0
         with self._lock:
             start = self._file.seek(0, os.SEEK_END)
-            written = 0
-            while written < len(data):
-                written += self._file.write(memoryview(data)[written:])
-        return Content(len(data), hashing.sha256(data), partial(self._read, start, len(data)))
+            for piece in [data] if isinstance(data, bytes) else data:
+                digest.update(piece)
+                written = 0
+                while written < len(piece):
+                    written += self._file.write(memoryview(piece)[written:])
+                nbytes += written
+        read = partial(self._read, start, nbytes)
+        pieces = partial(self._pieces, start, start + nbytes)
+        return Content(nbytes, digest.hexdigest(), read, pieces)
+
+    def _pieces(self, start: int, end: int) -> Iterator[bytes]:
+        for position in range(start, end, PIECE):
+            yield self._read(position, min(PIECE, end - position))
 
     def _read(self, start: int, nbytes: int) -> bytes:
         with self._lock:
@@ -106,7 +124,7 @@ class StreamedContainer:
         """Yield its bytes. Raises the errors of its members."""
         yield self.head
         for body in self._bodies:
-            yield body.read()
+            yield from body.pieces() if body.pieces else [body.read()]
 
 
 def _compressed(content: Content, keep: Keep) -> Content:

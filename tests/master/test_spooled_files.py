@@ -2,6 +2,8 @@
 
 import os
 import random
+import sys
+import tempfile
 import tracemalloc
 from contextlib import contextmanager
 from pathlib import Path
@@ -17,6 +19,7 @@ from pymw_packager.warn_once import WarnOnce
 from pymw_worker.formats import bundle
 
 from tests.support.soak import more
+from tests.support.waiting import wait_for
 
 PHOTO, PHOTOS = 200_000, 200
 
@@ -131,18 +134,92 @@ def test_each_task_gets_its_own_copy_of_the_files_as_they_were_at_submit(interfa
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("naming", ["listed", *more("files in the call", "directory in the call")])
-def test_many_files_are_never_in_the_programs_memory_together(naming, caplog):
+@pytest.mark.parametrize(
+    ("interface", "naming"),
+    [
+        ("generic", "listed"),
+        ("multicore", "listed"),
+        *more(("generic", "files in the call"), ("generic", "directory in the call")),
+    ],
+)
+def test_many_files_are_never_in_the_programs_memory_together(interface, naming, caplog):
     def argument():
         return sorted(map(str, Path("photos").iterdir())) if naming == "files in the call" else "photos/"
 
     files = ["photos/"] if naming == "listed" else True
-    with pymw.Master("generic", max_workers=1, files=files) as master:
+    with pymw.Master(interface, max_workers=1, files=files) as master:
         Path("photos/0.jpg").write_bytes(b"1")
         assert master.submit(bytes_in, argument()).result(120) == 1  # the imports take memory, too
         write_photos()
         with little_memory():
             assert master.submit(bytes_in, argument()).result(120) == PHOTO * PHOTOS
+    assert not [record for record in caplog.records if record.levelname == "WARNING"]
+
+
+peak_memory = function_of("""
+def task():
+    (line,) = [line for line in open("/proc/self/status") if line.startswith("VmHWM")]
+    return int(line.split()[1]) * 1024
+""")
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(sys.platform != "linux", reason="reads /proc")
+def test_a_model_is_in_the_memory_of_neither_the_program_nor_its_processes():
+    size = PHOTO * PHOTOS
+    with pymw.Master("multicore", max_workers=1, files=["photos/"]) as master:
+        Path("photos/model").write_bytes(b"1")
+        before = master.submit(peak_memory).result(120)
+        Path("photos/model").write_bytes(random.Random(1).randbytes(size))
+        with little_memory():
+            assert master.submit(bytes_in, []).result(120) == 0
+        assert master.submit(peak_memory).result(120) < before + size / 3
+        assert master.submit(bytes_in, "photos").result(120) == size
+
+
+KEEPS_CHANGING = """
+def task(name):
+    before = Path(name).read_text()
+    Path(name).write_text("changed")
+    return before, {number}
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", [0, *more(*range(1, 10))])
+def test_functions_in_any_order_find_their_files_and_leave_few_bundles(seed, tmp_path, monkeypatch):
+    """Each task has its files unpacked again, also by a process that has known the function for long."""
+    chance = random.Random(seed)
+    monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
+    Path("photos/a.txt").write_text("a")
+    functions = [function_of(KEEPS_CHANGING.format(number=number)) for number in range(6)]
+    with pymw.Master("multicore", max_workers=2, files=["photos/"]) as master:
+        for _ in range(10):
+            numbers = chance.choices(range(len(functions)), k=chance.choice([1, 2, 30]))
+            futures = {master.submit(functions[number], "photos/a.txt"): number for number in numbers}
+            if chance.random() < 0.3:
+                futures.popitem()[0].cancel()
+            assert [future.result(120) for future in futures] == [("a", each) for each in futures.values()]
+        # A batch ends after its last value has arrived.
+        wait_for(lambda: len(list(tmp_path.glob("pymw-*/bundle-*"))) == 2)
+
+
+starts_a_pool = function_of("""
+import multiprocessing
+def task(name):
+    with multiprocessing.get_context("spawn").Pool(1) as pool:
+        return pool.apply(Path.read_text, [Path(name)])
+""")
+
+
+@pytest.mark.slow
+def test_a_task_with_small_and_large_files_can_start_a_pool(monkeypatch, caplog):
+    monkeypatch.setattr(data_files, "LARGE", 5)
+    texts = {"photos/small.txt": "a", "photos/large.txt": "many letters"}
+    for name, text in texts.items():
+        Path(name).write_text(text)
+    with pymw.Master("multicore", max_workers=1, files=["photos/"]) as master:
+        assert list(master.map(starts_a_pool, texts)) == list(texts.values())
     assert not [record for record in caplog.records if record.levelname == "WARNING"]
 
 

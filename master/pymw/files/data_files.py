@@ -10,8 +10,8 @@ The second task must get the new text, but reading all files for each task would
 
 If the small files are too much for memory, they are *spooled*: copied into a temporary file. In this process,
 a bundle then lists them among its large files. They become members when it is written: CodeBundle.streamed.
-That takes temporary space of about twice their size. On multicore, mpi and other libraries' executors, the
-program and each worker still hold the files in memory.
+That takes temporary space of about twice their size. On mpi and other libraries' executors, the program and
+each worker still hold the files in memory.
 """
 
 from __future__ import annotations

@@ -217,9 +217,7 @@ class CodeBundle:
     @cached_property
     def local(self) -> bytes:
         """Return the bundle for processes on this computer, with the paths of large data files."""
-        whole = self.whole
-        paths = "\n".join(str(file.path) for file in whole.large)
-        return whole.changed({}, {bundle.PATHS: paths}).data if paths else whole.data
+        return b"".join(self.streamed(is_local=True).pieces()) if self.large else self.data
 
     @property
     def beside(self) -> tuple[LargeFile, ...]:
@@ -231,8 +229,11 @@ class CodeBundle:
         """Return the bytes of its data files that are spooled."""
         return sum(file.nbytes for file in self.large if file.copy)
 
-    def streamed(self, compress: bool = False) -> spool.StreamedContainer:
-        """Return the file for workers, with the spooled files as members. Raises FunctionError, OSError."""
+    def streamed(self, compress: bool = False, is_local: bool = False) -> spool.StreamedContainer:
+        """Return the file for workers, with the spooled files as members. Raises FunctionError, OSError.
+
+        With `is_local`, it also has the paths of the large data files on this computer.
+        """
         archive = container.read(self.data, bundle.KIND)
         members = {
             name: spool.Content(member.size, member.digest, partial(archive.read, name))
@@ -242,6 +243,8 @@ class CodeBundle:
         facts = {fact: text for fact, text in archive.facts.items() if fact != bundle.LARGE}
         if self.beside:
             facts[bundle.LARGE] = "\n".join(file.line for file in self.beside)
+        if self.beside and is_local:
+            facts[bundle.PATHS] = "\n".join(str(file.path) for file in self.beside)
         keep = None
         if compress:
             keep = spool.Spool().add if self.spooled_size else spool.in_memory

@@ -6,7 +6,7 @@ It stays when its process is replaced.
 from __future__ import annotations
 
 import pickle
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from typing import Any
 
 from pymw_packager.temporary_folder import TemporaryFolder
@@ -14,6 +14,7 @@ from pymw_worker.formats import bundle, container
 
 from pymw.errors import InterfaceError
 from pymw.interfaces.base import Task
+from pymw.interfaces.multicore.bundle_files import BundleFiles
 from pymw.interfaces.multicore.process import Process
 from pymw.interfaces.pool import output_files
 from pymw.interfaces.pool.shared import NO_LIMIT
@@ -60,12 +61,16 @@ class Entry:
 
 
 class Batch:
-    """Tasks that were sent together, from the position `first` on, and estimated to take `seconds`."""
+    """Tasks that were sent together, from the position `first` on, and estimated to take `seconds`.
 
-    def __init__(self, first: int, entries: list[Entry], seconds: float) -> None:
+    It holds the files of the bundles whose digests are `held` (BundleFiles).
+    """
+
+    def __init__(self, first: int, entries: list[Entry], seconds: float, held: Collection[str]) -> None:
         self.first = first
         self.entries = entries
         self.seconds = seconds
+        self.held = held
         for position, entry in enumerate(entries, first):
             entry.batch, entry.position, entry.told = self, position, False
 
@@ -119,7 +124,7 @@ class Worker:
     All methods must be called with the pool's lock held.
     """
 
-    def __init__(self, number: int, scratch: TemporaryFolder) -> None:
+    def __init__(self, number: int, scratch: TemporaryFolder, files: BundleFiles) -> None:
         self.name = f"worker {number}"
         self.process: Process | None = None
         self.card: Any = None  # the graphics card that its next process gets, if any
@@ -132,6 +137,7 @@ class Worker:
         self.seen = (-1, 0.0)  # position, and since when
         self.failures = 0  # consecutive processes that ended before starting a task
         self._scratch = scratch
+        self._files = files
         self._next = 0  # position of the next task; continues across processes
         self._known: set[str] = set()
 
@@ -144,31 +150,52 @@ class Worker:
         """Remove the process; return its unfinished tasks."""
         left = [entry for batch in self.batches for entry in batch.open()]
         self.process = None
-        self.batches = []
+        while self.batches:
+            self.drop_batch()
         self.facts = {}
         self.limited = self.is_worn = False
         self._known = set()
         return left
 
+    def drop_batch(self) -> Batch:
+        """Remove its first batch, and return it."""
+        batch = self.batches.pop(0)
+        self._files.release(batch.held)
+        return batch
+
     def send(self, entries: list[Entry], seconds: float) -> None:
         """Send a batch to its process. Raises OSError without space for temporary files."""
         assert self.process is not None
+        paths: dict[str, str] = {}
+        try:
+            message, digests = self._message_for(entries, paths)
+        except BaseException:
+            self._files.release(paths)
+            raise
+        self.batches.append(Batch(self._next, entries, seconds, paths))
+        self._next += len(entries)
+        self._known.update(digests)
+        self.process.served += 1
+        self.process.connection.send(message)
+
+    def _message_for(self, entries: list[Entry], paths: dict[str, str]) -> tuple[bytes, Collection[str]]:
+        """Return a batch as its process reads it, and the digests of the bundles in it. Raises OSError.
+
+        Adds the bundles' files that it holds to `paths`, by their digests.
+        """
         bundles, tasks, scratch = {}, [], None
         for entry in entries:
             code, call = entry.task.bundle, entry.task.call
             assert code is not None
+            if code.spooled_size and code.digest not in paths:
+                paths[code.digest] = self._files.hold(code)
             if code.digest not in self._known and code.digest not in bundles:
-                bundles[code.digest] = code.local
+                bundles[code.digest] = paths.get(code.digest) or code.local
                 if _unpacks(code):
                     scratch = str(self._scratch.path)
             wanted = output_files.wanted_of(entry.task) if entry.task.options.outputs else None
             tasks.append((code.digest, call, wanted))
-        message = pickle.dumps((self._next, bundles, scratch, tasks), pickle.HIGHEST_PROTOCOL)
-        self.batches.append(Batch(self._next, entries, seconds))
-        self._next += len(entries)
-        self._known.update(bundles)
-        self.process.served += 1
-        self.process.connection.send(message)
+        return pickle.dumps((self._next, bundles, scratch, tasks), pickle.HIGHEST_PROTOCOL), bundles
 
     def resend_code(self) -> None:
         """Send all code again, because the process has dropped functions."""

@@ -21,6 +21,7 @@ from pymw_packager.temporary_folder import TemporaryFolder
 
 from pymw.errors import InterfaceError
 from pymw.interfaces.base import Task
+from pymw.interfaces.multicore.bundle_files import BundleFiles
 from pymw.interfaces.multicore.launching import ProcessOptions
 from pymw.interfaces.multicore.process import Process
 from pymw.interfaces.multicore.worker import BATCH, SHORT, TINY, Entry, TaskTimes, Worker
@@ -56,7 +57,8 @@ class WorkerPool:
     def __init__(self, workers: int) -> None:
         self.lock = threading.RLock()
         self.scratch = TemporaryFolder(at_once=True)  # for files that functions bring with them
-        self.workers = [Worker(number, self.scratch) for number in range(1, workers + 1)]
+        files = BundleFiles(self.scratch)
+        self.workers = [Worker(number, self.scratch, files) for number in range(1, workers + 1)]
         self.times = TaskTimes()
         self.entries: dict[Task, Entry] = {}
         self.waiting = 0
@@ -260,7 +262,7 @@ class WorkerPool:
         """Queue the tasks that a worker's first batch has not run, and check whether its process is worn."""
         for other in self.workers:  # there is enough memory again
             other.failures = 0
-        done = worker.batches.pop(0)
+        done = worker.drop_batch()
         for entry in done.open():
             if entry.wanted:
                 self._put(entry)

@@ -28,7 +28,7 @@ PRINTED, LOGGED, BROKEN = (b"1", b"2"), b"l", b"b"  # printed to stdout, to stde
 _LONG = 0.1  # seconds after which a batch ends: other workers may be idle
 _run_call = partial(calls.run, is_beside_master=True)
 Tasks = list[tuple[str, bytes, OutputRequest | None]]
-Batch = tuple[int, dict[str, bytes], str | None, Tasks]
+Batch = tuple[int, dict[str, code.Source], str | None, Tasks]
 
 
 class Runner:
@@ -111,7 +111,7 @@ class Runner:
         self._state.position = IDLE
         self._send(end)
 
-    def _run_all(self, first: int, bundles: dict[str, bytes], tasks: Tasks) -> None:
+    def _run_all(self, first: int, bundles: dict[str, code.Source], tasks: Tasks) -> None:
         state, call, streams = self._state, self._surroundings.call, self._streams
         began = None
         for position, (digest, arguments, wanted) in enumerate(tasks, first):

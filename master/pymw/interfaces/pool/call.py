@@ -47,7 +47,7 @@ _OURS = ("pymw.interfaces.pool.", "pymw_worker.")
 
 def run(
     digest: str,
-    data: bytes | None,
+    data: codes.Source | None,
     call: bytes,
     streams: Streams,
     live: TaskFeedback,

@@ -9,12 +9,13 @@ import multiprocessing
 import os
 import pickle
 import shutil
+import stat
 import sys
 import tempfile
 import threading
 from collections import OrderedDict
 from collections.abc import Callable, Iterator
-from contextlib import AbstractContextManager, contextmanager
+from contextlib import AbstractContextManager, contextmanager, suppress
 from functools import cache, partial
 from pathlib import Path
 from types import FunctionType, ModuleType
@@ -34,13 +35,15 @@ from pymw.interfaces.pool.variables import Owner
 
 _KEPT = 200  # loaded functions that a process keeps
 _KEPT_BYTES = 1 << 25  # of their bundles; the loaded objects take about the same again
-_ALWAYS_KEPT = 2  # regardless of their size: a program may call two functions in turn
+ALWAYS_KEPT = 2  # regardless of their size: a program may call two functions in turn
 _MAIN = ("__main__", "__mp_main__")  # multiprocessing has both for the same module
 _moving = threading.RLock()  # held by the task that has changed the current folder
 # Held to change sys.modules, and to load from it: some libraries run tasks in threads. Take `_moving` first.
 _swapping = threading.RLock()
 
-__all__ = ["Code", "Missing", "Unloadable", "leave", "load", "load_names"]
+Source = bytes | str  # a code bundle, or the path of its file
+
+__all__ = ["ALWAYS_KEPT", "Code", "Missing", "Source", "Unloadable", "leave", "load", "load_names"]
 
 
 class Missing(Exception):
@@ -50,8 +53,8 @@ class Missing(Exception):
 class Code:
     """A loaded function. If it is portable, its values are written as by volunteers' workers."""
 
-    def __init__(self, data: bytes, digest: str, scratch: str | None) -> None:
-        self.size = len(data)
+    def __init__(self, data: Source, digest: str, scratch: str | None) -> None:
+        self.size = _size_of(data)
         self._data = data
         self._digest = digest[:16]
         self._scratch = scratch
@@ -176,7 +179,9 @@ class Code:
         """Write the data from which a new process of multiprocessing gets the same names."""
         if self._main_folder is None:
             folder = self._new_folder()
-            (folder / "bundle").write_bytes(self._data)
+            # Not shutil.copyfile, whose look for its target would count as a file that the task has missed.
+            data = Path(self._data).read_bytes() if isinstance(self._data, str) else self._data
+            (folder / "bundle").write_bytes(data)
             function.write_main(str(folder), __name__, str(folder))
             self._main_folder = folder
         if not self._is_written:
@@ -215,7 +220,12 @@ class _Loader(Loader):
         return super()._name_all()  # type: ignore[no-untyped-call]
 
 
-def _paths_of_large(data: bytes) -> list[str]:
+def _size_of(data: Source) -> int:
+    """Return the bytes of a bundle. Raises OSError."""
+    return Path(data).stat().st_size if isinstance(data, str) else len(data)
+
+
+def _paths_of_large(data: Source) -> list[str]:
     """Return the paths of the data files beside a bundle (CodeBundle.local)."""
     paths = container.read(data, bundle.KIND).facts.get(bundle.PATHS, "")
     return paths.split("\n") if paths else []
@@ -268,7 +278,7 @@ class _LoadedFunctions:
         self._loading: WeakValueDictionary[str, threading.RLock] = WeakValueDictionary()  # by digest
         self._dropped_bytes = 0  # since the last garbage collection
 
-    def get(self, digest: str, data: bytes | None, scratch: str | None) -> Code:
+    def get(self, digest: str, data: Source | None, scratch: str | None) -> Code:
         """See `load`."""
         with self._lock:
             if digest in self.by_digest:
@@ -280,12 +290,12 @@ class _LoadedFunctions:
         with loading:
             return self.by_digest.get(digest) or self._load(digest, data, scratch)
 
-    def _load(self, digest: str, data: bytes | None, scratch: str | None) -> Code:
+    def _load(self, digest: str, data: Source | None, scratch: str | None) -> Code:
         if data is None:
             raise Missing(digest)
-        with self._lock:
-            self._make_room(len(data))
         try:
+            with self._lock:
+                self._make_room(_size_of(data))
             code = Code(data, digest, scratch)  # without the lock: it may wait for a task with files
         except (FormatError, OSError) as error:
             reason = text.reason(error)
@@ -298,7 +308,7 @@ class _LoadedFunctions:
         """Drop the least recently used functions."""
         kept = self.by_digest
         total = size + sum(code.size for code in kept.values())
-        while len(kept) >= _KEPT or (total > _KEPT_BYTES and len(kept) >= _ALWAYS_KEPT):
+        while len(kept) >= _KEPT or (total > _KEPT_BYTES and len(kept) >= ALWAYS_KEPT):
             dropped = kept.pop(next(iter(kept)))
             dropped.remove_files()
             total -= dropped.size
@@ -311,12 +321,12 @@ class _LoadedFunctions:
 _loaded = _LoadedFunctions()
 
 
-def load(digest: str, data: bytes | None, scratch: str | None = None) -> Code:
+def load(digest: str, data: Source | None, scratch: str | None = None) -> Code:
     """Return the function of a code bundle, which is loaded once in a process, and again if it was dropped.
 
     Args:
         digest: The bundle's digest.
-        data: The bundle; None if the process should know it.
+        data: The bundle or its path; None if the process should know it.
         scratch: A folder for unpacking; None to create one.
 
     Raises:
@@ -363,9 +373,18 @@ def _own_scratch() -> str:
 
 
 def _snapshot(folder: Path) -> set[tuple[str, int, int]]:
-    """Return data that changes when something in the folder changes."""
+    """Return data that changes when something in the folder changes.
+
+    This runs for each task, so it avoids pathlib.
+    """
     files = set()
-    for path in folder.rglob("*"):
-        status = path.lstat()
-        files.add((str(path), status.st_size, status.st_mtime_ns))
+    folders = [str(folder)]
+    while folders:
+        # A task may have removed or locked a folder, whose files are then missing here.
+        with suppress(OSError), os.scandir(folders.pop()) as entries:
+            for entry in entries:
+                status = os.lstat(entry.path)  # on Windows, the entry's own status may be out of date
+                files.add((entry.path, status.st_size, status.st_mtime_ns))
+                if stat.S_ISDIR(status.st_mode):
+                    folders.append(entry.path)
     return files

@@ -2,6 +2,7 @@
 
 import os
 import random
+import shutil
 import sys
 import tempfile
 import tracemalloc
@@ -221,6 +222,59 @@ def test_a_task_with_small_and_large_files_can_start_a_pool(monkeypatch, caplog)
     with pymw.Master("multicore", max_workers=1, files=["photos/"]) as master:
         assert list(master.map(starts_a_pool, texts)) == list(texts.values())
     assert not [record for record in caplog.records if record.levelname == "WARNING"]
+
+
+@pytest.mark.slow
+def test_the_temporary_folder_may_have_a_relative_path(monkeypatch):
+    monkeypatch.setattr(tempfile, "tempdir", os.curdir)  # as with TMPDIR=.
+    Path("photos/a.txt").write_text("a")
+    with pymw.Master("multicore", max_workers=1, files=["photos/"]) as master:
+        assert master.submit(bytes_in, "photos").result(120) == 1
+
+
+@pytest.mark.slow
+def test_tasks_get_their_files_after_old_temporary_files_were_removed(tmp_path, monkeypatch):
+    monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
+    Path("photos/a.txt").write_text("a")
+    with pymw.Master("multicore", max_workers=1, files=["photos/"]) as master:
+        assert master.submit(bytes_in, "photos").result(120) == 1
+        for path in [*tmp_path.glob("pymw-*/bundle-*"), *tmp_path.glob("pymw-*/*/photos/a.txt")]:
+            path.unlink()
+        assert master.submit(bytes_in, "photos").result(120) == 1
+
+
+keeps_its_main = function_of("""
+import sys
+def task():
+    sys.earlier_main = sys.modules["__main__"]
+""")
+inspects_that_main = function_of("""
+import sys
+def task():
+    return Path(sys.earlier_main.__file__).is_file()
+""")
+
+
+@pytest.mark.slow
+def test_the_main_module_of_a_function_outlasts_the_file_of_its_bundle():
+    """`inspect.stack` reads its __file__, also in a thread that a task has left running."""
+    Path("photos/a.txt").write_text("a")
+    with pymw.Master("multicore", max_workers=1, files=["photos/"]) as master:
+        master.submit(keeps_its_main).result(120)
+        master.submit(bytes_in, "photos").result(120)
+        master.submit(bytes_in, "photos").result(120)  # so the first batch has surely ended
+        assert master.submit(inspects_that_main).result(120)
+
+
+@pytest.mark.slow
+def test_no_file_of_a_bundle_takes_the_space_that_tasks_need(tmp_path, monkeypatch):
+    monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
+    nearly_full = shutil.disk_usage(tmp_path)._replace(free=PHOTO * 3 // 2)
+    monkeypatch.setattr(shutil, "disk_usage", lambda path: nearly_full)
+    Path("photos/0.jpg").write_bytes(bytes(PHOTO))
+    with pymw.Master("multicore", max_workers=1, files=["photos/"]) as master:
+        assert master.submit(bytes_in, "photos").result(120) == PHOTO
+        assert not list(tmp_path.glob("pymw-*/bundle-*"))
 
 
 def test_a_separate_parcel_whose_file_has_changed_is_not_sent():

@@ -17,6 +17,7 @@ from pymw.interfaces.base import Task
 from pymw.interfaces.multicore.bundle_files import BundleFiles
 from pymw.interfaces.multicore.process import Process
 from pymw.interfaces.pool import output_files
+from pymw.interfaces.pool.code import BundleFile
 from pymw.interfaces.pool.shared import NO_LIMIT
 from pymw.programs.code_bundle import CodeBundle
 from pymw.tasks.ending import Ending
@@ -166,31 +167,33 @@ class Worker:
     def send(self, entries: list[Entry], seconds: float) -> None:
         """Send a batch to its process. Raises OSError without space for temporary files."""
         assert self.process is not None
-        paths: dict[str, str] = {}
+        held: dict[str, BundleFile] = {}
         try:
-            message, digests = self._message_for(entries, paths)
+            message, digests = self._message_for(entries, held)
         except BaseException:
-            self._files.release(paths)
+            self._files.release(held)
             raise
-        self.batches.append(Batch(self._next, entries, seconds, paths))
+        self.batches.append(Batch(self._next, entries, seconds, list(held)))
         self._next += len(entries)
         self._known.update(digests)
         self.process.served += 1
         self.process.connection.send(message)
 
-    def _message_for(self, entries: list[Entry], paths: dict[str, str]) -> tuple[bytes, Collection[str]]:
+    def _message_for(
+        self, entries: list[Entry], held: dict[str, BundleFile]
+    ) -> tuple[bytes, Collection[str]]:
         """Return a batch as its process reads it, and the digests of the bundles in it. Raises OSError.
 
-        Adds the bundles' files that it holds to `paths`, by their digests.
+        Adds the bundles' files that it holds to `held`, by their digests.
         """
         bundles, tasks, scratch = {}, [], None
         for entry in entries:
             code, call = entry.task.bundle, entry.task.call
             assert code is not None
-            if code.spooled_size and code.digest not in paths:
-                paths[code.digest] = self._files.hold(code)
+            if self._files.is_for(code) and code.digest not in held:
+                held[code.digest] = self._files.hold(code)
             if code.digest not in self._known and code.digest not in bundles:
-                bundles[code.digest] = paths.get(code.digest) or code.local
+                bundles[code.digest] = held.get(code.digest) or code.local
                 if _unpacks(code):
                     scratch = str(self._scratch.path)
             wanted = output_files.wanted_of(entry.task) if entry.task.options.outputs else None

@@ -57,7 +57,7 @@ class WorkerPool:
     def __init__(self, workers: int) -> None:
         self.lock = threading.RLock()
         self.scratch = TemporaryFolder(at_once=True)  # for files that functions bring with them
-        files = BundleFiles(self.scratch)
+        files = BundleFiles(self.scratch, workers)
         self.workers = [Worker(number, self.scratch, files) for number in range(1, workers + 1)]
         self.times = TaskTimes()
         self.entries: dict[Task, Entry] = {}

@@ -19,7 +19,7 @@ from contextlib import AbstractContextManager, contextmanager, suppress
 from functools import cache, partial
 from pathlib import Path
 from types import FunctionType, ModuleType
-from typing import Any, NoReturn
+from typing import Any, NamedTuple, NoReturn
 from weakref import WeakValueDictionary
 
 from pymw_worker import names, text
@@ -41,9 +41,32 @@ _moving = threading.RLock()  # held by the task that has changed the current fol
 # Held to change sys.modules, and to load from it: some libraries run tasks in threads. Take `_moving` first.
 _swapping = threading.RLock()
 
-Source = bytes | str  # a code bundle, or the path of its file
+__all__ = [
+    "ALWAYS_KEPT",
+    "BundleFile",
+    "Code",
+    "Missing",
+    "Source",
+    "Unloadable",
+    "leave",
+    "load",
+    "load_names",
+]
 
-__all__ = ["ALWAYS_KEPT", "Code", "Missing", "Source", "Unloadable", "leave", "load", "load_names"]
+
+class BundleFile(NamedTuple):
+    """A code bundle in a file, which is only there while the process has a task of that bundle.
+
+    Attributes:
+        path: The file's absolute path.
+        lean: The bundle without its spooled data files.
+    """
+
+    path: str
+    lean: bytes
+
+
+Source = bytes | BundleFile
 
 
 class Missing(Exception):
@@ -55,12 +78,12 @@ class Code:
 
     def __init__(self, data: Source, digest: str, scratch: str | None) -> None:
         self.size = _size_of(data)
-        self._data = data
+        whole, self._data = data if isinstance(data, BundleFile) else (data, data)
         self._digest = digest[:16]
         self._scratch = scratch
-        self._bundle = bundle.read(data)
+        self._bundle = bundle.read(whole)
         self.portable = self._bundle.form == bundle.SOURCE
-        self._large = dict(zip(self._bundle.large(), _paths_of_large(data), strict=True))
+        self._large = dict(zip(self._bundle.large(), _paths_of_large(whole), strict=True))
         self._has_files = self._bundle.has_files() or bool(self._large)
         self._folder: Path | None = None
         self._snapshot: set[tuple[str, int, int]] = set()
@@ -179,9 +202,7 @@ class Code:
         """Write the data from which a new process of multiprocessing gets the same names."""
         if self._main_folder is None:
             folder = self._new_folder()
-            # Not shutil.copyfile, whose look for its target would count as a file that the task has missed.
-            data = Path(self._data).read_bytes() if isinstance(self._data, str) else self._data
-            (folder / "bundle").write_bytes(data)
+            (folder / "bundle").write_bytes(self._data)
             function.write_main(str(folder), __name__, str(folder))
             self._main_folder = folder
         if not self._is_written:
@@ -222,10 +243,10 @@ class _Loader(Loader):
 
 def _size_of(data: Source) -> int:
     """Return the bytes of a bundle. Raises OSError."""
-    return Path(data).stat().st_size if isinstance(data, str) else len(data)
+    return Path(data.path).stat().st_size if isinstance(data, BundleFile) else len(data)
 
 
-def _paths_of_large(data: Source) -> list[str]:
+def _paths_of_large(data: bytes | str) -> list[str]:
     """Return the paths of the data files beside a bundle (CodeBundle.local)."""
     paths = container.read(data, bundle.KIND).facts.get(bundle.PATHS, "")
     return paths.split("\n") if paths else []
@@ -326,7 +347,7 @@ def load(digest: str, data: Source | None, scratch: str | None = None) -> Code:
 
     Args:
         digest: The bundle's digest.
-        data: The bundle or its path; None if the process should know it.
+        data: The bundle or its file; None if the process should know it.
         scratch: A folder for unpacking; None to create one.
 
     Raises:

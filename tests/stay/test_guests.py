@@ -155,17 +155,38 @@ def task(port):
     assert "gives tasks no network" in asking.stderr
 
 
-def test_the_client_finds_the_time_of_ended_tasks_below_the_worker(carriers):
-    """It looks at the processes that exist, and would take the rest for another program's."""
+def after_four_tasks(carriers, version, load):
+    """Return a job whose tasks have computed 0.3 s each, under a client that pauses at this load."""
     source = "import time\ndef task():\n    while time.process_time() < 0.3:\n        pass"
-    carrier = carriers(source).begin()
+    carrier = carriers(source)
+    carrier.client.fields["major_version"], carrier.client.fields["minor_version"] = version
+    carrier.set_preferences(f"<suspend_cpu_usage>{load:f}</suspend_cpu_usage>")
+    carrier.begin()
     for _ in range(3):
         carrier.call(source)
-    pid, seconds = carrier.process.pid, 0.0
+    carrier.attend(lambda: carrier.reports and carrier.reports[-1]["current_cpu_time"] > 4 * 0.3, "the time")
+    return carrier
+
+
+def seconds_of_zombies(pid):
+    seconds = []
     for child in Path(f"/proc/{pid}/task/{pid}/children").read_text().split():
         fields = Path(f"/proc/{child}/stat").read_text().rpartition(")")[2].split()
         if fields[0] == "Z":
-            seconds += (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
-    assert seconds > 4 * 0.27
-    carrier.attend(lambda: carrier.reports and carrier.reports[-1]["current_cpu_time"] > 4 * 0.3, "the time")
+            seconds.append((int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK"))
+    return seconds
+
+
+@pytest.mark.parametrize("version", [(7, 22), (8, 2)])
+def test_the_client_finds_the_time_of_ended_tasks_below_the_worker(carriers, version):
+    """It looks at the processes that exist, and would take the rest for another program's."""
+    carrier = after_four_tasks(carriers, version, load=25)
+    assert sum(seconds_of_zombies(carrier.process.pid)) > 4 * 0.27
     assert 0 < carrier.reports[-1]["fraction_done"] < 0.5
+
+
+@pytest.mark.parametrize(("version", "load"), [((7, 20), 25), ((8, 2), 0)])
+def test_a_client_that_cannot_pause_for_ended_tasks_finds_none(carriers, version, load):
+    """It would kill their ids after the job has quit, when other processes may have them."""
+    carrier = after_four_tasks(carriers, version, load)
+    assert seconds_of_zombies(carrier.process.pid) == []

@@ -3,11 +3,13 @@
 import ctypes
 import secrets
 from collections.abc import Iterator
+from contextlib import closing
 from pathlib import Path
 
 import pytest
 from pymw_worker.posix import landlock
 
+from tests.stay.bench import Carrier, ScriptedProject
 from tests.support.waiting import wait_for
 from tests.worker.job import BOOT, Jobs, processes_in
 from tests.worker.restricted import WITHOUT_NAMESPACES
@@ -38,6 +40,14 @@ def task(name, key):
     with open("../made", "w") as file:
         print(*made, file=file)
     time.sleep(600)
+"""
+# Ends at once, so that the worker never sees the process together with its segment.
+FORGET = """
+import ctypes, os
+def task(key, crashes):
+    assert ctypes.CDLL(None).shmget(key, 1 << 20, 0o1600) >= 0
+    if crashes:
+        os._exit(3)
 """
 
 
@@ -92,3 +102,26 @@ def test_without_namespaces_a_task_gets_no_folder_there_and_only_its_own_memory_
     assert job.wait() == 0
     assert list(Path("/dev/shm").glob(f"{name}*")) == [neighbour]
     assert not has_segment(key) and has_segment(key + 1)
+
+
+@pytest.mark.parametrize("crashes", [False, True])
+def test_without_namespaces_the_segment_of_an_ended_task_is_removed(
+    jobs: Jobs, key: int, crashes: bool
+) -> None:
+    job = jobs(FORGET, key, crashes)
+    job.start(boot=f"{WITHOUT_NAMESPACES}\n{BOOT}")
+    job.wait()
+    assert "status 3" in job.stderr() if crashes else job.outcome().status == "value"
+    assert not has_segment(key)
+
+
+@pytest.mark.parametrize("version", [(7, 20), (8, 2)])
+def test_so_is_that_of_a_guest(tmp_path: Path, key: int, version: tuple[int, int]) -> None:
+    with closing(ScriptedProject()) as project, closing(Carrier(tmp_path / "client", project)) as carrier:
+        carrier.client.fields["major_version"], carrier.client.fields["minor_version"] = version
+        carrier.set_preferences("<suspend_cpu_usage>25</suspend_cpu_usage>")
+        carrier.begin(first=f"exec({WITHOUT_NAMESPACES!r}, {{}})")
+        carrier.call(FORGET, key, False)
+        project.dismiss()
+        carrier.finish()
+    assert not has_segment(key)

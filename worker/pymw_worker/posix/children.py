@@ -26,6 +26,8 @@ _MOST_ON_COMPUTER = 2048
 _LEAST = 16
 _PART_OF_ROOM = 4  # zombies may take a quarter of the processes that a container or a service may still start
 
+_MOST_REMEMBERED = 1000  # ids of ended children; without a client, nothing asks for them
+
 _MAXRSS_UNIT = 1024 if sys.platform != "darwin" else 1  # bytes; see getrusage(2)
 _RUSAGE = "18l"  # user and system time, each as seconds and microseconds; the most memory; and more
 _SIGINFO_SIZE = 128
@@ -34,6 +36,7 @@ _WAITID = {(False, 8): 247, (False, 4): 284, (True, 8): 95, (True, 4): 280}
 
 _helpers = set()
 _zombies = set()
+_lately_ended = []
 _keeping = []  # the most zombies, if this process keeps any
 
 
@@ -117,8 +120,20 @@ def is_keeping():
 
 def collect():
     """Return an Ended for each child that has ended since the last call, except for helpers."""
-    if _keeping:
-        return _collect_keeping()
+    ended = _collect_keeping() if _keeping else _collect_all()
+    _lately_ended.extend([child.pid for child in ended])
+    del _lately_ended[:-_MOST_REMEMBERED]
+    return ended
+
+
+def take_ended_ids():
+    """Return the ids of the children that `collect` has returned since the last call."""
+    ids = list(_lately_ended)
+    del _lately_ended[:]
+    return ids
+
+
+def _collect_all():
     ended = []
     while True:
         try:

@@ -6,9 +6,13 @@ processes.
 """
 
 import os
+import sys
 
 from pymw_worker.posix import census
 from pymw_worker.system import durable
+
+if sys.platform.startswith("linux"):
+    from pymw_worker.posix import children
 
 _FOLDER = "/dev/shm"
 _SEGMENTS = "/proc/sysvipc/shm"
@@ -23,12 +27,18 @@ class Leftovers(object):
     """
 
     def __init__(self, is_wanted):
-        self._kinds = [_Files(), _Segments()] if is_wanted else []
+        self._kinds = []
+        if is_wanted:
+            self._kinds = [_Files(), _Segments()]
+            children.take_ended_ids()  # those of earlier jobs
 
     def note(self):
         """Find out whose the new memory is. Call it regularly, and before the task is killed."""
+        if not self._kinds:
+            return
+        ended = children.take_ended_ids()
         for kind in self._kinds:
-            kind.note()
+            kind.note(ended)
 
     def exist(self):
         """Return whether the task had any at the last `note`."""
@@ -41,18 +51,21 @@ class Leftovers(object):
 
 
 class _Kind(object):
-    """The leftovers of one kind. A subclass has `_existing`, `_of_processes` and `_delete`."""
+    """The leftovers of one kind. A subclass has `_existing`, `_of_processes` and `_delete`.
+
+    `_of_processes` gets the ids of the task's processes that exist, and of those that have just ended.
+    """
 
     def __init__(self):
         self._seen = self._existing()
         self.of_task = set()
 
-    def note(self):
+    def note(self, ended):
         existing = self._existing()
         new, self._seen = existing - self._seen, existing
         self.of_task &= existing
         if new:
-            self.of_task.update(self._of_processes(new, census.descendants(()) or ()))
+            self.of_task.update(self._of_processes(new, census.descendants(()) or [], ended))
 
     def remove(self):
         for name, _ in self.of_task & self._existing():
@@ -65,7 +78,7 @@ class _Files(_Kind):
     def _existing(self):
         return set([(name, _identity(os.path.join(_FOLDER, name), os.lstat)) for name in _names_in(_FOLDER)])
 
-    def _of_processes(self, files, pids):
+    def _of_processes(self, files, pids, ended):
         used = set()
         for pid in pids:
             used.update(_open_files(pid) + _mapped_files(pid))
@@ -85,8 +98,9 @@ class _Segments(_Kind):
         rows = [line.split() for line in _lines_of(_SEGMENTS)[1:] if line]
         return set([(int(row[1]), int(row[4])) for row in rows])
 
-    def _of_processes(self, segments, pids):
-        return [(segment, creator) for segment, creator in segments if creator in pids]
+    def _of_processes(self, segments, pids, ended):
+        creators = pids + ended
+        return [(segment, creator) for segment, creator in segments if creator in creators]
 
     def _delete(self, segment):
         try:

@@ -64,7 +64,8 @@ LOSING_INPUTS = """
 import glob, os, signal, subprocess, time
 
 def inputs():
-    return set(glob.glob("lab/download/*/arguments_*"))
+    # A temporary name disappears while its input is staged, which would look like the end of a job.
+    return {path for path in glob.glob("lab/download/*/arguments_*") if not path.endswith(".tmp")}
 
 def await_removal(paths):
     while paths <= inputs():

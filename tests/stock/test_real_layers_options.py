@@ -14,7 +14,7 @@ from pymw.interfaces.boinc import BOINCInterface
 
 from tests.gpu import devices
 from tests.stock.fitter import nearly_one, report_and_wait, with_variable
-from tests.stock.real_conformance import needs_server
+from tests.stock.real_conformance import needs_server, nothing_stays
 from tests.stock.real_neighbour import LONG, example_application, opened, output_of, started
 from tests.stock.real_server import RealServer
 from tests.support.chroot import Chroot
@@ -36,6 +36,8 @@ if __name__ == "__main__":
 _RESULTS = """
 SELECT r.hostid, r.server_state, r.validate_state FROM result r JOIN workunit w ON w.id = r.workunitid
 WHERE w.name LIKE %s AND r.outcome = 1"""
+_SETTLED_RESULTS = f"{_RESULTS} AND w.transition_time > UNIX_TIMESTAMP()"
+_REACH_DEADLINE = "UPDATE workunit SET transition_time = UNIX_TIMESTAMP() WHERE name LIKE %s"
 
 
 @pytest.fixture
@@ -68,7 +70,9 @@ def test_a_quorum_agrees_across_platforms_though_the_second_comes_late(
         futures = [master.submit(nearly_one) for master in (local, remote)]
         batches = [(f"{interface._batch}%",) for interface in (by_folder, by_url)]
         server.wait_for(
-            lambda: all(server.database.rows(_RESULTS, batch) for batch in batches), LONG, "the first results"
+            lambda: all(server.database.rows(_SETTLED_RESULTS, batch) for batch in batches),
+            LONG,
+            "the transitioner to see the first results",
         )
         server.start_32_bit_client(chroot)
         assert [future.result(LONG) for future in futures] == [pytest.approx(1)] * 2
@@ -77,6 +81,11 @@ def test_a_quorum_agrees_across_platforms_though_the_second_comes_late(
                 len({host for host, _, validity in server.database.rows(_RESULTS, batch) if validity == 1})
                 == 2
             )
+    # The program by URL has cancelled its job, to submit it again for the second platform. BOINC's abort_jobs
+    # does not tell the transitioner, so the first outputs stay until it next looks, days later.
+    server.database.change(_REACH_DEADLINE, (f"{by_url._batch}%",))
+    outputs = f"{by_url._batch}_*"
+    nothing_stays(server, lambda: list(server.home.upload_dir.rglob(outputs)))
 
 
 def test_runs_and_messages_work_with_several_cores(

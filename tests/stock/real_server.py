@@ -12,6 +12,7 @@ from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 import pymw_platforms
+from pymw.boinc.protocol.statuses import State
 from pymw.tasks import task_keys
 from pymw_server.embedded.volunteer import Volunteer
 from pymw_server.stock.database import Database
@@ -29,6 +30,11 @@ _SETUP = "import sys; from pymw.stock.setup.cli import main; sys.exit(main())"
 _PACKAGES = ("master", "packager", "platforms", "worker")
 _ASK = 5.0  # seconds between requests: after a failed task, clients wait for minutes by themselves
 _SAID = 2000  # characters of each log that are told
+# BOINC keeps the files of a cancelled job until the deadline of a computer that never reports it.
+_END_CANCELLED = f"""
+UPDATE workunit w JOIN result r ON r.workunitid = w.id
+SET r.report_deadline = UNIX_TIMESTAMP() - 1, w.transition_time = UNIX_TIMESTAMP()
+WHERE w.error_mask <> 0 AND r.server_state = {State.IN_PROGRESS:d}"""
 
 
 class RealServer:
@@ -48,7 +54,9 @@ class RealServer:
         self._started = 0  # clients, including those that were switched off
         self._running = ExitStack()
         self._running.callback(self.stop)
-        self.database.change("UPDATE host SET rpc_time = 0")  # the clients of earlier tests are gone
+        # The clients of earlier tests are gone.
+        self.database.change("UPDATE host SET rpc_time = 0")
+        self.database.change(_END_CANCELLED)
         self._closing = threading.Event()
         platform = pymw_platforms.this_host()
         assert platform is not None

@@ -19,6 +19,7 @@ from pymw.tasks import task_keys
 from pymw_packager.names import version_text
 from pymw_server.stock.database import Database
 from pymw_server.stock.home import ServerHome
+from pymw_server.stock.setup import kept_options
 from pymw_server.stock.setup.installation import Installation, read_installation
 from pymw_server.stock.setup.plan import DEFAULT_PLATFORMS
 
@@ -80,7 +81,9 @@ def real(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RealProject]:
 
 def install(real: RealProject, *arguments: object) -> str:
     """Install the next version of the application, whatever there is; what was said."""
-    return real.setup("-p", real.tasks, "--key", real.key, "--upgrade", *QUICK, *arguments)
+    # An upgrade would keep an earlier test's options, such as --agreement.
+    upgrade = ("--upgrade", kept_options.FORGET)
+    return real.setup("-p", real.tasks, "--key", real.key, *upgrade, *QUICK, *arguments)
 
 
 def test_what_is_wrong_before_changes_nothing(real: RealProject, tmp_path: Path) -> None:

@@ -19,7 +19,6 @@ from pymw.tasks import task_keys
 from pymw_packager.names import version_text
 from pymw_server.stock.database import Database
 from pymw_server.stock.home import ServerHome
-from pymw_server.stock.setup import kept_options
 from pymw_server.stock.setup.installation import Installation, read_installation
 from pymw_server.stock.setup.plan import DEFAULT_PLATFORMS
 
@@ -81,9 +80,7 @@ def real(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RealProject]:
 
 def install(real: RealProject, *arguments: object) -> str:
     """Install the next version of the application, whatever there is; what was said."""
-    # An upgrade would keep an earlier test's options, such as --agreement.
-    upgrade = ("--upgrade", kept_options.FORGET)
-    return real.setup("-p", real.tasks, "--key", real.key, *upgrade, *QUICK, *arguments)
+    return real.setup("-p", real.tasks, "--key", real.key, "--upgrade", *QUICK, *arguments)
 
 
 def test_what_is_wrong_before_changes_nothing(real: RealProject, tmp_path: Path) -> None:
@@ -157,6 +154,9 @@ def test_called_again_the_assimilator_gets_another_folder(real: RealProject, tmp
 def test_a_file_that_boinc_knows_otherwise_stops_update_versions_and_the_same_call_continues(
     real: RealProject,
 ) -> None:
+    # A project keeps --agreement for good, and an earlier test may have given it.
+    has_agreement = any("pymw_agree" in command for command in real.home.daemons)
+    validator = "script_validator" if has_agreement else "sample_bitwise_validator"
     version = version_text(real.state().newest + 1)
     stray = real.home.download_dir / f"pymw_{version}_windows_intelx86.exe"
     stray.write_text("another program")
@@ -168,7 +168,7 @@ def test_a_file_that_boinc_knows_otherwise_stops_update_versions_and_the_same_ca
     assert "are done, and the same command continues from there" in output
     assert f"version {version} of the application" in install(real, "--quorum", 2, "--restart")
     assert f"version {version_text(real.state().newest)} for windows_intelx86" in real.setup("--check")
-    assert any(command.startswith("sample_bitwise_validator") for command in real.home.daemons)
+    assert any(command.startswith(validator) for command in real.home.daemons)
 
 
 def test_a_stopped_project_is_told_from_one_that_runs(real: RealProject) -> None:

@@ -65,7 +65,7 @@ def test_values_failures_and_cancelled_calls_go_while_the_program_runs(
             states = interface._backend._jobs
             wait_for(lambda: len(states._status) <= 1, "the program to forget its jobs", SOON)
             assert len(states._batches) <= 1
-            # The project cancels a job before the program gets its reply, and counts it.
+            # The program counts a cancelled job only when the project's reply has arrived.
             wait_for(lambda: interface.get_status()["failed"] >= 3, "the last cancellation's reply", SOON)
             assert (interface.get_status()["done"], interface.get_status()["failed"]) == (15, 3)
 

@@ -1,7 +1,7 @@
 """Builds one app version: the folder `OUTPUT/pymw/VERSION/PLATFORM/` that BOINC's update_versions takes.
 
     pymw_1.04_windows_intelx86.exe                      the launcher with its configuration; the main program
-    pymw_worker_HASH.zip                                the worker (worker_archive.py)
+    pymw_worker_RELEASE_HASH.zip                        the worker (worker_archive.py)
     pymw_python3.11.9_windows_intelx86_HASH.tar.zst     the embedded Python (payload.py)
     version.xml                                         lists the others; not downloaded
 

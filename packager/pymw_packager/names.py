@@ -7,8 +7,10 @@ So each name carries the app version and the platform, or the hash of the conten
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
+from pymw_packager import releases
 from pymw_packager.errors import UsageError
 
 if TYPE_CHECKING:
@@ -24,6 +26,9 @@ BROWSER_PAGE = "browser/"  # where browsers take part, below a project's URL
 # How the worker archive's name begins in app versions that give tasks the network.
 NETWORK_WORKER = "pymw_worker_network"
 _CONTENT = re.compile(rf"_([0-9a-f]{{{HASH_DIGITS}}})\.(zip|tar\.zst|tar\.gz)")
+_WORKER = re.compile(
+    rf"pymw_worker(?:_network)?_(\d{{1,4}}\.\d{{1,4}})_[0-9a-f]{{{HASH_DIGITS}}}\.zip", re.ASCII
+)
 
 
 def normal_version(text: str) -> str:
@@ -66,6 +71,20 @@ def config_name(launcher: str) -> str:
 def content_name(stem: str, sha256: str, suffix: str) -> str:
     """Return the name of a file that is known by its content: `STEM_<hash16>SUFFIX`."""
     return f"{stem}_{sha256[:HASH_DIGITS]}{suffix}"
+
+
+def worker_name(sha256: str, network: bool) -> str:
+    """Return the name of a worker archive, which is how an app version names its release."""
+    stem = NETWORK_WORKER if network else "pymw_worker"
+    return content_name(f"{stem}_{releases.CURRENT}", sha256, ".zip")
+
+
+def release_of(file_names: Iterable[str]) -> releases.Release:
+    """Return the release of the app version that has these files."""
+    for name in file_names:
+        if match := _WORKER.fullmatch(name):
+            return releases.parse(match[1])
+    return releases.UNNAMED
 
 
 def hash_in(name: str) -> str | None:

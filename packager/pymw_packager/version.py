@@ -1,3 +1,3 @@
 """The version of the distribution pymw-boinc; pyproject.toml reads it here."""
 
-__version__ = "1.11.0"
+__version__ = "2.0.0"

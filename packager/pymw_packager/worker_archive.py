@@ -27,7 +27,7 @@ else:
 
 from pymw_packager.errors import FormatError, InterpreterError, MissingToolError
 from pymw_packager.files import error_context
-from pymw_packager.names import NETWORK_WORKER, content_name
+from pymw_packager.names import worker_name
 
 PACKAGES = ("pymw_worker", "cloudpickle")
 PERMISSIONS = "pymw_worker/permissions.py"
@@ -61,9 +61,7 @@ def build(embedded: str | None = None, network: bool = False) -> tuple[str, byte
 
         members.update(library.compiled(members, embedded, "pymw_worker.zip"))
     data = _zipped(members)
-    return content_name(
-        NETWORK_WORKER if network else "pymw_worker", hashlib.sha256(data).hexdigest(), ".zip"
-    ), data
+    return worker_name(hashlib.sha256(data).hexdigest(), network), data
 
 
 @cache

@@ -14,6 +14,7 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from pymw_packager import releases
 from pymw_packager.layers import targets
 from pymw_packager.layers.targets import Target
 from pymw_worker.errors import FormatError
@@ -138,6 +139,7 @@ class Facts:
         layer_apps: a stock server's applications for single platforms, which send layers (layer_list.py).
         keep_batches: the days after which an embedded project deletes uncollected results; 0 for never.
         shared_disk: whether tasks may have that option.
+        release: of the server's PyMW.
     """
 
     app: str
@@ -155,6 +157,7 @@ class Facts:
     layer_apps: tuple[str, ...] = ()
     keep_batches: float = 0.0
     shared_disk: bool = False
+    release: releases.Release = releases.CURRENT
 
     @property
     def gpu(self) -> str:
@@ -163,7 +166,7 @@ class Facts:
 
     def text(self) -> str:
         """Return the content of the file."""
-        content = {"format": FORMAT, **asdict(self)}
+        content = {"format": FORMAT, **asdict(self), "release": str(self.release)}
         usual = {"pythons": (), "messages": False, "output_files": False, "cores": 1, "runtimes": ("",)}
         usual |= {
             "gpus": ("",),
@@ -241,6 +244,7 @@ def parse(data: bytes) -> Facts:
         gpu_memory=gpu_memory,
         layer_apps=_words("layer_apps", content.get("layer_apps", [])),
         keep_batches=keep_batches,
+        release=releases.parse(content["release"]) if "release" in content else releases.UNNAMED,
     )
 
 

@@ -14,6 +14,7 @@ from pymw_packager.layers.targets import Target
 
 from pymw.boinc.protocol.job_defaults import Demand
 from pymw.boinc.protocol.project_facts import Pythons
+from pymw.boinc.protocol.project_releases import ProjectReleases
 from pymw.boinc.protocol.task_messages import TaskMessages
 from pymw.boinc.protocol.waiting_reasons import NEW, Reason
 from pymw.errors import PyMWError
@@ -90,6 +91,18 @@ class PlatformOffer:
 
 class StatesOffers:
     """Says what its app versions and computers offer, so that a task is refused early or fits them."""
+
+    def releases(self) -> ProjectReleases:
+        """Return the releases of its server and its app versions, as they are now."""
+        return ProjectReleases()
+
+    def server_remedy(self) -> str:
+        """Return what gives the project a later server once PyMW is upgraded there, as an imperative."""
+        return f"run `{self.packaging_command()} --restart`"
+
+    def app_version_remedy(self, folders: Collection[str]) -> str:
+        """Return what replaces the app versions with these folders' names, as an imperative."""
+        return f"run `{self.packaging_command()} --restart` on its server"
 
     def can_agree(self, agreement: Agreement) -> bool:
         """Return whether the project can check that results agree in this way."""

@@ -12,6 +12,7 @@ from typing import Any
 from pymw_packager.layers.targets import Target, as_attended
 from pymw_packager.names import APP
 from pymw_packager.progress import Progress
+from pymw_packager.releases import CURRENT, Release
 from pymw_worker import names
 
 from pymw.boinc.protocol import abilities, layer_list
@@ -31,6 +32,7 @@ from pymw.boinc.protocol.jobs import (
 )
 from pymw.boinc.protocol.layer_list import LAYERS_APP, LayerList, ListedLayer, platform_app
 from pymw.boinc.protocol.project_facts import ANY_CORES, Facts, Pythons
+from pymw.boinc.protocol.project_releases import ProjectReleases
 from pymw.boinc.protocol.project_status import Status
 from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.errors import ProjectError
@@ -87,7 +89,7 @@ class Job:
         layers, platforms: more inputs, and the platforms for which these were chosen.
         layers_disk: bytes that its layers take on a computer.
         has_effects: whether running it twice may do something twice; None if that is unknown.
-        function, calls, in_parts, priority, shared_disk, is_transient: as in Workunit.
+        function, calls, in_parts, priority, shared_disk, is_transient, release: as in Workunit.
     """
 
     name: str
@@ -109,6 +111,7 @@ class Job:
     blobs_size: int = 0
     shared_disk: str = ""
     in_parts: bool = False
+    release: Release = CURRENT
 
     @property
     def runs_on(self) -> tuple[str, ...]:
@@ -163,6 +166,7 @@ class Job:
             shared_disk=self.shared_disk,
             priority=float(max(-HIGHEST_PRIORITY, min(self.priority, HIGHEST_PRIORITY))),
             is_transient=self.is_transient,
+            release=self.release,
         )
 
     def _data_input(self, number: int, file: str) -> Input:
@@ -358,6 +362,9 @@ class DescribedBackend(Backend):
     def task_keys(self) -> tuple[tuple[bytes, ...], Path | None]:
         """Return the keys that were passed to pymw_setup. Their owners keep the secret ones."""
         return tuple(bytes.fromhex(key) for key in self._facts.task_keys), None
+
+    def releases(self) -> ProjectReleases:
+        return ProjectReleases(self._facts.release, self._facts.app_releases)
 
     def can_agree(self, agreement: Agreement) -> bool:
         return kind_of(agreement) in (BITWISE, PORTABLE, *self._facts.agreements)

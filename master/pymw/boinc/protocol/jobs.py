@@ -9,6 +9,7 @@ import secrets
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from pymw_packager.releases import CURRENT, Release
 from pymw_worker import names
 from pymw_worker.formats import manifest
 from pymw_worker.layers import listing
@@ -143,6 +144,7 @@ class Workunit:
             is not a part of its text either, nor are the following.
         priority: workunits with a higher one are sent before the others of their program.
         is_transient: whether only its running program can collect its value, because that has no run.
+        release: that of its program. Only app versions of this release or a later one may run it.
     """
 
     name: str
@@ -174,6 +176,7 @@ class Workunit:
     network: bool | None = field(default=None, compare=False)
     priority: float = field(default=0.0, compare=False)
     is_transient: bool = field(default=False, compare=False)
+    release: Release = field(default=CURRENT, compare=False)
 
     def on(self, platform: str) -> Workunit:
         """Return it with only the inputs for the app version of a platform."""
@@ -247,6 +250,7 @@ class Workunit:
         fields["outputs"] = [_fields_of(output) for output in self.outputs]
         # Servers of earlier versions could not read these.
         del fields["function"], fields["calls"], fields["network"], fields["priority"], fields["is_transient"]
+        del fields["release"]
         for name, usual in _ADDED.items():
             if fields[name] == usual:  # the text stays as it was before the field existed, for resubmissions
                 del fields[name]

@@ -9,8 +9,8 @@ from __future__ import annotations
 import json
 import re
 import sys
-from collections.abc import Callable, Sequence
-from dataclasses import asdict, dataclass
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -22,6 +22,7 @@ from pymw_worker.formats import bundle
 from pymw_worker.formats.bundle import check_python
 
 from pymw.boinc.protocol.job_defaults import MOST_CORES
+from pymw.boinc.protocol.project_releases import parse_app_releases
 from pymw.errors import ProjectError
 from pymw.system import files
 
@@ -140,6 +141,7 @@ class Facts:
         keep_batches: the days after which an embedded project deletes uncollected results; 0 for never.
         shared_disk: whether tasks may have that option.
         release: of the server's PyMW.
+        app_releases: as `ProjectReleases.app_versions`.
     """
 
     app: str
@@ -158,6 +160,7 @@ class Facts:
     keep_batches: float = 0.0
     shared_disk: bool = False
     release: releases.Release = releases.CURRENT
+    app_releases: Mapping[str, releases.Release] = field(default_factory=dict)
 
     @property
     def gpu(self) -> str:
@@ -167,6 +170,7 @@ class Facts:
     def text(self) -> str:
         """Return the content of the file."""
         content = {"format": FORMAT, **asdict(self), "release": str(self.release)}
+        content["app_releases"] = {folder: str(release) for folder, release in self.app_releases.items()}
         usual = {"pythons": (), "messages": False, "output_files": False, "cores": 1, "runtimes": ("",)}
         usual |= {
             "gpus": ("",),
@@ -245,6 +249,7 @@ def parse(data: bytes) -> Facts:
         layer_apps=_words("layer_apps", content.get("layer_apps", [])),
         keep_batches=keep_batches,
         release=releases.parse(content["release"]) if "release" in content else releases.UNNAMED,
+        app_releases=parse_app_releases(content.get("app_releases", {})),
     )
 
 

@@ -21,7 +21,7 @@ ROOT = Path(__file__).parent.parent
 MONTE_PI = ["monte_pi.py", "-n", "2", "-i"]
 PROGRAMS = [[*MONTE_PI, "multicore"], [*MONTE_PI, "generic"], ["demo.py"]]
 # Their first number counts years or releases. A limit would soon withhold security fixes and time zones.
-UNLIMITED = {"cryptography", "packaging", "tzdata", "wasmtime"}
+UNLIMITED = {"cryptography", "packaging", "pefile", "tzdata", "wasmtime"}
 
 
 def test_no_untried_major_release_is_allowed_nor_its_preview():

@@ -129,7 +129,7 @@ def test_lazy_imports_and_the_values_of_python_3_15(tmp_path: Path) -> None:
     )
     # Only what these interfaces need: some of the servers' packages have no wheels for it yet.
     packages = ["cloudpickle", "cryptography", "httpx", "installer", "jinja2", "packaging", "pathspec"]
-    packages += ["platformdirs", "rich", "vermin"]
+    packages += ["filelock", "platformdirs", "rich", "vermin", "webencodings"]
     subprocess.run(
         [uv, "pip", "install", "--python", python, "-c", ROOT / "requirements.lock", *packages], check=True
     )

@@ -25,8 +25,7 @@ from tests.support.waiting import wait_for
 
 VARIABLE = "PYMW_BOINC_PROJECT"
 ROOT = Path(__file__).parents[2]
-# The module has moved, but every release can import it by this path (old_paths.py).
-_SETUP = "import sys; from pymw.stock.setup.cli import main; sys.exit(main())"
+_SETUP = "import sys; from pymw_server.stock.setup.cli import main; sys.exit(main())"
 _PACKAGES = ("master", "packager", "platforms", "worker")
 _ASK = 5.0  # seconds between requests: after a failed task, clients wait for minutes by themselves
 _SAID = 2000  # characters of each log that are told

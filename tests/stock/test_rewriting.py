@@ -5,11 +5,12 @@ from __future__ import annotations
 import os
 import stat
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 from pymw.errors import ProjectError
 from pymw_server.stock import backups
-from pymw_server.stock.setup import project_files
+from pymw_server.stock.setup import scripts
 
 
 def test_mode_owner_and_links_stay(tmp_path: Path) -> None:
@@ -55,13 +56,14 @@ def test_an_unwritable_file_stays_unchanged(tmp_path: Path, monkeypatch: pytest.
     assert [each.read_bytes() for each in tmp_path.iterdir()] == [b"old"]
 
 
-def test_a_program_is_written_once_and_everybody_may_run_it(tmp_path: Path) -> None:
-    path = tmp_path / "tool"
-    assert project_files.put_program(path, "#!/bin/sh\n")
+def test_a_script_is_written_once_and_everybody_may_run_it(tmp_path: Path) -> None:
+    home, path = SimpleNamespace(folder=tmp_path), tmp_path / "bin" / "pymw_agree"
+    path.parent.mkdir()
+    assert scripts.put(home, path.name).startswith("written")
     assert stat.S_IMODE(path.stat().st_mode) == 0o755
     before = path.stat().st_mtime_ns
-    assert not project_files.put_program(path, "#!/bin/sh\n")
+    assert scripts.put(home, path.name).startswith("exists")
     assert path.stat().st_mtime_ns == before
     path.chmod(0o644)
-    assert project_files.put_program(path, "#!/bin/sh\n")
+    assert scripts.put(home, path.name).startswith("written")
     assert os.access(path, os.X_OK)

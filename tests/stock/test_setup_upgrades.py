@@ -47,6 +47,17 @@ def test_an_upgrade_keeps_the_python_and_the_revoked_keys_but_not_the_network(in
     assert planned(installed, "--key", key).revoked == ()
 
 
+def test_an_upgrade_rewrites_the_scripts_of_an_earlier_release(installed):
+    installed.setup("--agreement")
+    scripts = {path: path.read_text() for path in installed.folder.glob("bin/pymw_*")}
+    for path, text in scripts.items():
+        path.write_text(text.replace("-m pymw_server.", "-m pymw.gone."))
+    faults = "\n".join(installed.faults())
+    assert "pymw_assimilator does not run" in faults and "pymw_agree is from an earlier PyMW" in faults
+    installed.setup("--upgrade")
+    assert len(scripts) == 2 and {path: path.read_text() for path in scripts} == scripts
+
+
 def test_an_upgrade_changes_only_what_the_owner_changes(installed, tmp_path, monkeypatch):
     (tmp_path / "needs.txt").write_text("segno\n")
     monkeypatch.chdir(tmp_path)

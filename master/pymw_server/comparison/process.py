@@ -1,4 +1,4 @@
-"""A separate process that compares results, so that the server is not blocked: `python -m pymw.comparison`.
+"""A separate process that compares results, so that the server is not blocked.
 
 It reads lines of JSON with two paths each, and answers 1 if the results agree and 0 otherwise, until its
 master is gone. Reading untrusted results may take much time and memory.
@@ -59,7 +59,7 @@ class Comparer:
         if self._process is None or self._process.poll() is not None:
             self._end()
             self._process = subprocess.Popen(
-                [sys.executable, "-m", "pymw.comparison"],
+                [sys.executable, "-m", "pymw_server.comparison"],
                 stdin=subprocess.PIPE,
                 stdout=subprocess.PIPE,
                 encoding="ascii",

@@ -29,10 +29,18 @@ from pymw_platforms import BROWSER
 from pymw_server.stock import daemons, feeder, plan_classes, scheduler, transitioner, variants
 from pymw_server.stock.daemons import DaemonProcess, short_host
 from pymw_server.stock.database import Database
-from pymw_server.stock.home import AGREE, ASSIMILATOR, ServerHome, is_assimilator
-from pymw_server.stock.setup import batch_table, platform_apps, project_files, publishing, scheduling, uploads
+from pymw_server.stock.home import ASSIMILATOR, ServerHome, is_assimilator
+from pymw_server.stock.setup import (
+    batch_table,
+    platform_apps,
+    project_files,
+    publishing,
+    scheduling,
+    scripts,
+    uploads,
+)
 from pymw_server.stock.setup.installation import Download, Installation, InstalledVersion, read_installation
-from pymw_server.stock.setup.steps import check_assimilator, read_xml
+from pymw_server.stock.setup.steps import read_xml
 from pymw_server.stock.task_folder import TaskFolder
 
 _KEYS = (publishing.PUBLIC_KEY, "upload_private", "upload_public")
@@ -71,6 +79,7 @@ def check(home: ServerHome, task_dir: Path | None) -> Iterator[Finding]:
         _host(home),
         _daemons(home),
         _assimilator(home, task_dir),
+        scripts.check_agree(home),
         project_files.check_sharing(home),
         _keys(home),
         _variants(home),
@@ -188,7 +197,7 @@ def _last_complaint(log: str) -> str:
 
 def _assimilator(home: ServerHome, task_dir: Path | None) -> Iterator[Finding]:
     try:
-        check_assimilator(home.folder)
+        scripts.check_assimilator(home)
         folder = home.task_dir
     except ProjectError as error:
         yield repairable(str(error), "--restart")
@@ -309,9 +318,6 @@ def _facts(home: ServerHome, state: Installation) -> Iterator[Finding]:
         agreements = "".join(f", agreement {word}" for word in state.facts.agreements)
         runtime = f", all tasks in the {state.runtime} runtime" if state.runtime else ""
         yield ok(f"{home.facts.name}: quorum {state.facts.min_quorum}{agreements}{runtime}")
-    program = home.folder / "bin" / AGREE
-    if any(AGREE in command for command in home.daemons) and not os.access(program, os.X_OK):
-        yield repairable(f"there is no {program}, so that no results agree", "--agreement")
 
 
 def _web_server(home: ServerHome, state: Installation) -> Iterator[Finding]:

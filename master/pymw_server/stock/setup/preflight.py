@@ -7,7 +7,6 @@ import re
 import shutil
 import xml.etree.ElementTree as ET
 from collections.abc import Iterator
-from importlib.util import find_spec
 from pathlib import Path
 
 from pymw.boinc.protocol import job_names
@@ -26,7 +25,6 @@ from pymw_server.stock.setup.plan import SIGNING_KEY, Plan
 from pymw_server.stock.setup.publishing import PUBLIC_KEY
 from pymw_server.stock.task_folder import TaskFolder
 
-MODULE = "pymw.stock.assimilator"  # old_paths.py: scripts of projects name it, whatever moves
 _TOOLS = ("start", "stop", "xadd", "update_versions", "sign_executable")
 _SIGNATURE = re.compile(r"[0-9a-f\s]{64,}\.\s*")
 _WAITING = """
@@ -105,8 +103,6 @@ def check_plan(home: ServerHome, plan: Plan) -> None:
     """Check that a plan can be carried out. Raises ProjectError."""
     _check_task_dir(plan.task_dir)
     check_waiting_programs(home, plan.task_dir)
-    if find_spec(MODULE) is None:
-        raise ProjectError(f"this installation of PyMW lacks {MODULE}: install PyMW again")
 
 
 def check_signatures(home: ServerHome, state: Installation, plan: Plan) -> None:

@@ -25,16 +25,6 @@ FRIENDLY_NAMES = {APP: "PyMW", CARD_APP: "PyMW on graphics cards"}
 _SHARED = stat.S_ISGID | stat.S_IRWXG
 
 
-def put_program(path: Path, text: str) -> bool:
-    """Write a script that every user may run; return False if it exists already. Raises ProjectError."""
-    data = os.fsencode(text)
-    with files.error_context(path, "written"):
-        if path.is_file() and path.read_bytes() == data and os.access(path, os.X_OK):
-            return False
-        files.write_durably(path, data, 0o755)
-    return True
-
-
 def names(project: XmlText, tag: str) -> set[str]:
     """Return the names of the elements with this tag: "app" or "platform"."""
     return {project.text(name).strip() for element in project.root.all(tag) for name in element.all("name")}

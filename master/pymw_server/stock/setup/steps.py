@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import shlex
-import sys
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from functools import partial
@@ -47,21 +45,14 @@ from pymw_server.stock.setup import (
     project_files,
     publishing,
     scheduling,
+    scripts,
 )
 from pymw_server.stock.setup.installation import Installation, read_installation
 from pymw_server.stock.setup.plan import Plan
-from pymw_server.stock.setup.preflight import MODULE, check_waiting_programs
+from pymw_server.stock.setup.preflight import check_waiting_programs
 from pymw_server.stock.task_folder import TaskFolder
 from pymw_server.stock.xml_edit import XmlText
 
-_HELP_SECONDS = 60.0  # for an assimilator to print its --help
-# BOINC passes the result, the log and perhaps the output files of one computer, and then those of another.
-# Most results are equal.
-_AGREE = f"""#!/bin/sh
-[ $# = 4 ] && set -- "$1" "$3"
-[ $# = 6 ] && set -- "$1" "$4"
-cmp -s "$1" "$2" || exec {shlex.quote(sys.executable)} -m pymw.comparison "$1" "$2"
-"""
 _BRING_BACK = "UPDATE app SET deprecated = 0 WHERE name = %s"
 _END_OTHERS = """
 UPDATE app_version SET deprecated = 1 WHERE appid = (SELECT id FROM app WHERE name = %s)
@@ -121,9 +112,9 @@ class Setup:
             "the directories for input files, for the project's group",
             lambda: project_files.share(self._home),
         )
-        yield Step(f"bin/{ASSIMILATOR}", self._put_assimilator)
-        if plan.agreement:
-            yield Step(f"bin/{AGREE}, which compares results", self._put_agree)
+        yield Step(f"bin/{ASSIMILATOR}", partial(scripts.put, self._home, ASSIMILATOR))
+        if plan.agreement or scripts.needs_agree(self._home):
+            yield Step(f"bin/{AGREE}, which compares results", partial(scripts.put, self._home, AGREE))
         yield Step(_description("config.xml", self._config_changes), self._write_config)
         # Only at first: an owner who removes the file wants no limit.
         if plan.mode == "install" and job_limit.suits(self._home, self._config, self._database):
@@ -173,18 +164,6 @@ class Setup:
         folder.make()
         folder.check()
         return "exists" if existed else "made"
-
-    def _put_assimilator(self) -> str:
-        path = self._home.folder / "bin" / ASSIMILATOR
-        # bin/start puts bin/ first into PATH and starts daemons by name; PyMW is installed elsewhere.
-        text = f'#!/bin/sh\nexec {shlex.quote(sys.executable)} -m {MODULE} "$@"\n'
-        is_new = project_files.put_program(path, text)
-        check_assimilator(self._home.folder)
-        return f"{'written' if is_new else 'exists'}; it runs {sys.executable}"
-
-    def _put_agree(self) -> str:
-        is_new = project_files.put_program(self._home.folder / "bin" / AGREE, _AGREE)
-        return f"{'written' if is_new else 'exists'}; it runs {sys.executable}"
 
     def _add_defaults(self) -> str:
         defaults = batch_table.missing_defaults(self._home, self._database)
@@ -439,13 +418,6 @@ class Setup:
         return tuple(sorted({Pythons.of(config) for config in configs})), targets.on_stock_server(
             folder, built
         )
-
-
-def check_assimilator(project: Path) -> None:
-    """Check that bin/pymw_assimilator starts in a project's folder. Raises ProjectError."""
-    status, output = tools.run(project, ASSIMILATOR, "--help", seconds=_HELP_SECONDS)
-    if status != 0:
-        raise ProjectError(f"{project / 'bin' / ASSIMILATOR} does not run: {tools.error_line(output)}")
 
 
 def read_xml(path: Path) -> XmlText:

@@ -7,6 +7,7 @@ from contextlib import ExitStack
 import httpx
 import pymw
 import pytest
+from pymw.boinc.protocol.abilities import Advice
 from pymw.boinc.protocol.jobs import Input, Workunit
 from pymw.boinc.remote.account_key import VARIABLE
 from pymw.cli.main import main
@@ -61,7 +62,8 @@ def with_settings(**settings):
 
 
 def named(project, program="sweep"):
-    return [name for name in (*LIMITS, "daily_quota") if name in project.advice(program)]
+    advice = project.advice(program)
+    return [name for name in (*LIMITS, "daily_quota") if advice and name in advice.text]
 
 
 def test_512_processors_of_one_computer_stay_and_get_their_first_jobs_at_once(project, new_client):
@@ -88,7 +90,9 @@ def test_other_projects_keep_the_usual_limits(tmp_path):
 def test_a_program_says_once_why_workers_cannot_stay_also_after_other_advice(
     project, http, new_client, monkeypatch, caplog, way
 ):
-    monkeypatch.setattr(time_shares, "_advice_on_shares", lambda *_: f"only {time.time()}% goes to calls")
+    monkeypatch.setattr(
+        time_shares, "_advice_on_shares", lambda *_: Advice("waiting", f"only {time.time()}% goes to calls")
+    )
     monkeypatch.setenv(VARIABLE, project.owner_key())
     place = project.folder if way == "directory" else str(http.base_url.join("/pymw/"))
     with pymw.Master("boinc", project=place) as master, ExitStack() as stack:

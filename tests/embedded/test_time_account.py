@@ -267,12 +267,12 @@ def test_advice_names_what_most_of_the_time_goes_to(
     for number in range(16):
         clock.wait(4)
         deliver(worker, logged(elapsed=elapsed, call=call), elapsed)
-        assert number > 4 or project.advice("sweep") == "", "a program's beginning says little"
+        assert number > 4 or project.advice("sweep") is None, "a program's beginning says little"
         clock.wait(pause)
         jobs()
         assert worker.ask().job
     advice = project.advice("sweep")
-    assert remedy in advice and bool(advice) == bool(remedy)
+    assert remedy in advice.text if remedy else advice is None
 
 
 def test_a_program_is_not_blamed_for_a_computer_s_first_downloads(
@@ -289,7 +289,7 @@ def test_a_program_is_not_blamed_for_a_computer_s_first_downloads(
         jobs()
         assert worker.ask().job
     assert seconds(project) == TimeShares(calls=32, transferring=100)
-    assert project.advice("sweep") == ""
+    assert project.advice("sweep") is None
 
 
 def test_a_program_is_not_blamed_while_its_jobs_wait_for_a_download(
@@ -313,7 +313,8 @@ def test_a_program_is_not_blamed_while_its_jobs_wait_for_a_download(
     clock.wait(2)
     deliver(worker, logged(elapsed=2, call=2), 2)
     assert seconds(project) == TimeShares(calls=10, transferring=60, waiting=4)
-    assert "81% to handing its tasks over" in project.advice("sweep")
+    assert "81% to handing its tasks over" in project.advice("sweep").text
+    assert project.advice("sweep").cause == "overhead"
 
 
 def test_the_log_blames_only_a_computer_that_reports_another_s_task(

@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pymw
 import pytest
+from pymw.boinc.protocol.abilities import Advice
 from pymw.boinc.remote.account_key import VARIABLE
 from pymw_server.embedded.records import functions, time_shares
 
@@ -82,7 +83,9 @@ def test_the_account_of_a_real_client(
 def test_a_program_is_advised_once(tmp_path: Path, packages: Packages, monkeypatch, caplog, by_url) -> None:
     asked = []
     monkeypatch.setattr(
-        time_shares, "advice", lambda db, program: asked.append(program) or "use <map> & wait"
+        time_shares,
+        "advice",
+        lambda db, program: asked.append(program) or Advice("waiting", "use <map> & wait"),
     )
     monkeypatch.setattr("pymw.interfaces.boinc.reporter._HEARTBEAT_SECONDS", 0)
     with quick(), opened(tmp_path, packages, 0) as site:
@@ -107,12 +110,12 @@ def test_a_program_is_advised_once(tmp_path: Path, packages: Packages, monkeypat
     ],
 )
 def test_advice_fits_the_program(tmp_path, packages, monkeypatch, caplog, way, keep_process, ending) -> None:
-    monkeypatch.setattr(time_shares, "advice", lambda db, program: time_shares._ADVICE["starting"])
+    monkeypatch.setattr(time_shares, "advice", lambda *_: Advice(Advice.OVERHEAD, "any words: load less"))
     options = {"environment": False, "keep_process": keep_process}
     with quick(), opened(tmp_path, packages, 0) as site:
         with pymw.Master("boinc", site.project.folder, **options) as master:
             _unread = getattr(master, way)(str, [1])
-            (advice,) = wait_for(lambda: [line for line in caplog.messages if "more work" in line])
+            (advice,) = wait_for(lambda: [line for line in caplog.messages if "any words" in line])
             master.cancel()
         assert advice.endswith(ending) and "with map" not in advice
 

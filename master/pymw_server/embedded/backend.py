@@ -16,6 +16,7 @@ from typing import Any
 
 from pymw.boinc.protocol import endings
 from pymw.boinc.protocol.abilities import (
+    Advice,
     Comparison,
     Computer,
     FailedCalls,
@@ -187,10 +188,10 @@ class EmbeddedBackend(Backend):
             return self._project.note_calls(batch, functions, earlier)
         return False
 
-    def advice(self, batch: str) -> str:
+    def advice(self, batch: str) -> Advice | None:
         with suppress(ProjectError):
             return self._project.advice(batch)
-        return ""
+        return None
 
     def comparisons(self, batch: str) -> list[Comparison]:
         file = self._project.returned

@@ -21,7 +21,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, TypeVar
 
 from pymw.boinc import missing_project
-from pymw.boinc.protocol.abilities import FailedCalls, StoredPiece
+from pymw.boinc.protocol.abilities import Advice, FailedCalls, StoredPiece
 from pymw.boinc.protocol.backend import DiskFull
 from pymw.boinc.protocol.endings import Attempt
 from pymw.boinc.protocol.jobs import Input, Output, Workunit
@@ -519,8 +519,8 @@ class Project:
         with self._reading() as db:
             return time_shares.of_computers(db, computers)
 
-    def advice(self, program: str) -> str:
-        """Return what most of a program's time goes to, with the remedy; "" if its author can't change it."""
+    def advice(self, program: str) -> Advice | None:
+        """Return what slows a program, with the remedy; None if its author can't change it."""
         with self._reading() as db:
             return time_shares.advice(db, program)
 

@@ -26,6 +26,23 @@ _NO_JOB = "pymw_none"  # a name that no program gives to a job
 
 
 @dataclass(frozen=True)
+class Advice:
+    """What slows a program.
+
+    Attributes:
+        cause: LIMIT for a setting of the project, OVERHEAD for jobs that cost more than their calls, or
+            another word.
+        text: the cause and its remedy, for the program's author.
+    """
+
+    LIMIT = "limit"
+    OVERHEAD = "overhead"
+
+    cause: str
+    text: str
+
+
+@dataclass(frozen=True)
 class Comparison:
     """A result that the program must compare with earlier ones of its job.
 
@@ -221,9 +238,9 @@ class RelaysMessages:
         """
         return False
 
-    def advice(self, batch: str) -> str:
-        """Return what most of a program's time goes to, with the remedy; "" if the project knows none."""
-        return ""
+    def advice(self, batch: str) -> Advice | None:
+        """Return what slows a program, with the remedy; None if the project knows none."""
+        return None
 
 
 @dataclass(frozen=True)

@@ -21,6 +21,7 @@ from pymw.tasks.counts import FunctionCounts
 
 LONGEST_LINE = 3500  # bytes of a command line for create_work, whose lines also contain file names
 DISK_FULL = "PyMW-Disk-Full"  # the header of an embedded project's status 503, if that is its cause
+NOT_STAGED = -1001  # the error_num of an embedded project for a job whose file it has removed
 FILE_MODE = "local_staged"  # for input files that are already in the project
 
 

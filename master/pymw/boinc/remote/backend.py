@@ -25,8 +25,8 @@ from pymw_packager.temporary_folder import TemporaryFolder
 from pymw_packager.warn_once import WarnOnce
 from pymw_worker.system import durable
 
-from pymw.boinc.protocol import job_names, project_facts, project_status
-from pymw.boinc.protocol.abilities import Comparison, FailedCalls, Overview, StoredPiece
+from pymw.boinc.protocol import job_names, project_facts, project_status, rpc_format
+from pymw.boinc.protocol.abilities import Advice, Comparison, FailedCalls, Overview, StoredPiece
 from pymw.boinc.protocol.backend import (
     DescribedBackend,
     DiskFull,
@@ -81,7 +81,6 @@ _SWEEP = 300.0  # seconds after which all jobs are queried, whether or not they 
 _CONNECTIONS = 4
 _BATCHES_IN_QUERY = 50
 _JOBS_IN_ABORT = _FILES_IN_RELEASE = 200
-_NOT_STAGED = "stage it first"  # how an embedded project rejects a job whose file it has removed
 _NO_BATCH = "no batch named "  # how the project rejects a query for an unknown one
 _STATES = {UNSENT: JobState.UNSENT, WORKING: JobState.TAKEN, DONE: JobState.DONE}
 _REASONS = 200  # jobs in one query for reasons
@@ -273,7 +272,7 @@ class RemoteBackend(DescribedBackend):
             if not isinstance(error, LimitExceeded) or len(workunits) == 1:
                 self._unconfirmed[batch] = number  # it may have some of them: the next call asks for them
                 # Another program with the same data may just have released them.
-                if isinstance(error, Rejected) and _NOT_STAGED in error.reason:
+                if isinstance(error, Rejected) and error.number == rpc_format.NOT_STAGED:
                     raise NotStaged(str(error)) from error
                 raise
             half = len(workunits) // 2
@@ -373,11 +372,11 @@ class RemoteBackend(DescribedBackend):
         except (Unreachable, Rejected):  # servers of earlier versions lack the call
             return False
 
-    def advice(self, batch: str) -> str:
+    def advice(self, batch: str) -> Advice | None:
         try:
-            return self._quick_rpc.advice(batch) if self.is_embedded else ""
-        except (Unreachable, Rejected, ReplyTooLarge):  # servers of earlier versions lack the call
-            return ""
+            return self._quick_rpc.advice(batch) if self.is_embedded else None
+        except (Unreachable, Rejected, ReplyTooLarge):  # advice is not worth a program's tasks
+            return None
 
     def comparisons(self, batch: str) -> Iterator[Comparison]:
         """Fetch the results that the program must compare, if the project can send them now."""

@@ -29,11 +29,12 @@ _STDERR = re.compile(r"<pre>(.*)</pre>", re.DOTALL)
 
 
 class Rejected(ProjectError):
-    """The project has rejected a request; `reason` has its own words."""
+    """The project has rejected a request; `reason` has its own words, and `number` its error_num."""
 
-    def __init__(self, message: str, reason: str) -> None:
+    def __init__(self, message: str, reason: str, number: int = -1) -> None:
         super().__init__(message)
         self.reason = reason
+        self.number = number
 
 
 @dataclass(frozen=True)
@@ -61,9 +62,10 @@ def reply_content(reply: Reply, command: str, url: str) -> str:
     error = Fields(first_element(answer, "error"))
     if "error_num" in error:
         message = f"{url} rejects {command}: {reason}"
-        if error.integer("error_num", low=-10_000) in _PASSING:
+        number = error.integer("error_num", low=-10_000)
+        if number in _PASSING:
             raise Unreachable(message)
-        raise Rejected(message, reason)
+        raise Rejected(message, reason, number)
     if start_tag:
         return content.partition(f"</{command}>")[0]
     if reply.status >= 500:

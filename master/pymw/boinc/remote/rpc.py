@@ -17,7 +17,7 @@ from urllib.parse import urlencode
 from pymw_packager.names import APP
 
 from pymw.boinc.protocol import rpc_format, task_messages
-from pymw.boinc.protocol.abilities import FailedCalls, StoredPiece
+from pymw.boinc.protocol.abilities import Advice, FailedCalls, StoredPiece
 from pymw.boinc.protocol.backend import LimitExceeded, Unreachable
 from pymw.boinc.protocol.jobs import Workunit
 from pymw.boinc.protocol.markup import Fields, block, element, elements
@@ -264,10 +264,11 @@ class Rpc:
         )
         return Fields(self._call("note_calls", *arguments)).integer("success") == 1
 
-    def advice(self, program: str) -> str:
-        """Return what an embedded project advises a program's author; "" for nothing."""
+    def advice(self, program: str) -> Advice | None:
+        """Return what an embedded project advises a program's author, if anything."""
         fields = Fields(self._call("query_advice", element("batch_name", program)))
-        return in_a_line(html.unescape(fields.text("advice", _LONGEST_REASON)))
+        text = in_a_line(html.unescape(fields.text("advice", _LONGEST_REASON)))
+        return Advice(fields.name("cause"), text) if text else None
 
     def output(self, result: str, number: int, file: IO[bytes], max_nbytes: int) -> None:
         """Download an output file of a result.

@@ -61,7 +61,6 @@ def advice(db: sqlite3.Connection, program: str, now: float) -> str:
     settings = " and ".join(row["kind"].removeprefix(_KIND) for row in rows)
     if not settings:
         return ""
-    # A program recognizes this advice by the file's name (pymw/interfaces/boinc/advice.py).
     return (
         f"a limit of the project holds its computers back, which slows this program: raise {settings} in "
         f"the project's {SETTINGS}, and restart its server"

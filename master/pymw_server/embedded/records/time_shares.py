@@ -8,13 +8,13 @@ import time
 from collections.abc import Collection
 from dataclasses import astuple, dataclass, fields
 
+from pymw.boinc.protocol.abilities import Advice
 from pymw.boinc.protocol.statuses import Outcome, State
 
 from pymw_server.embedded.records import reached_limits
 
 # Before this, a program's time is mostly the first downloads of its computers.
 _LEAST_SECONDS, _LEAST_ATTEMPTS_PER_COMPUTER = 60.0, 3
-# A program looks for "Give each call more work", and adds its own remedies (pymw/interfaces/boinc/advice.py).
 _ADVICE = {
     "starting": (
         "starting its tasks and packing their values. Give each call more work, or let it import and load "
@@ -136,19 +136,21 @@ def _is_mostly_overhead(db: sqlite3.Connection, program: str, shares: TimeShares
     return overhead - first > (shares.total - first) / 2
 
 
-def advice(db: sqlite3.Connection, program: str) -> str:
-    """Return what slows a program, with the remedy; "" if the project knows none."""
+def advice(db: sqlite3.Connection, program: str) -> Advice | None:
+    """Return what slows a program, with the remedy; None if the project knows none."""
     # A limit also shows as time for handing tasks over, whose remedies would not help.
-    return reached_limits.advice(db, program, time.time()) or _advice_on_shares(db, program)
+    if text := reached_limits.advice(db, program, time.time()):
+        return Advice(Advice.LIMIT, text)
+    return _advice_on_shares(db, program)
 
 
-def _advice_on_shares(db: sqlite3.Connection, program: str) -> str:
-    """Return what most of a program's time goes to, with the remedy; "" if its author can't change that."""
+def _advice_on_shares(db: sqlite3.Connection, program: str) -> Advice | None:
+    """Return what most of a program's time goes to, with the remedy; None if its author can't change that."""
     extent = db.execute(_EXTENT, (program,)).fetchone()
     if extent is None or extent["seconds"] < _LEAST_SECONDS:
-        return ""
+        return None
     if extent["attempts"] < _LEAST_ATTEMPTS_PER_COMPUTER * extent["computers"]:
-        return ""
+        return None
     shares = of_programs(db, name=program).get(program, TimeShares())
     fractions = shares.fractions()
     # Both are what a job costs besides its calls, and they have a remedy in common.
@@ -161,8 +163,9 @@ def _advice_on_shares(db: sqlite3.Connection, program: str) -> str:
     for parts in causes:
         if sum(fractions[part] for part in parts) > 1 / 2:
             largest = parts[-1]
-            return (
+            text = (
                 f"only {fractions['calls']:.0%} of the processors' time goes to this program's calls, and "
                 f"{fractions[largest]:.0%} to {_ADVICE[largest]}"
             )
-    return ""
+            return Advice(Advice.OVERHEAD if largest in overhead else largest, text)
+    return None

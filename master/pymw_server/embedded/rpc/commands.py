@@ -8,6 +8,8 @@ import sqlite3
 from collections.abc import Callable
 from functools import partial
 
+from pymw.boinc.protocol import rpc_format
+from pymw.boinc.protocol.backend import NotStaged
 from pymw.boinc.protocol.jobs import Workunit
 from pymw.boinc.protocol.markup import Fields, element, elements
 from pymw.errors import ProjectError
@@ -88,7 +90,8 @@ def _submit(
             workunit.check()
         submission.submit(db, workunits, now)
     except ProjectError as error:
-        raise Refusal(f"create_work failed: {html.escape(str(error))}") from error
+        number = rpc_format.NOT_STAGED if isinstance(error, NotStaged) else -1
+        raise Refusal(f"create_work failed: {html.escape(str(error))}", number) from error
     batches.set_state(db, batch.id, BatchState.IN_PROGRESS)
     return element("batch_id", batch.id), Leftovers()
 

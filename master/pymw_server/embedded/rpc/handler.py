@@ -206,7 +206,7 @@ class RemoteHandler:
             text = await work()
         except (Refusal, BadRequest) as error:
             log.info("%s is refused: %s", command, error)
-            number = markup.element("error_num", -1)
+            number = markup.element("error_num", error.number if isinstance(error, Refusal) else -1)
             text = markup.block("error", number, markup.element("error_msg", error))
         except DiskFull as error:
             self._full_disks.warn(f"programs have to keep their tasks: {error}", topic="", show=log.warning)

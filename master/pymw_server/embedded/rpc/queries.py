@@ -53,6 +53,11 @@ _OUTCOME = {
 class Refusal(Exception):
     """Raised to refuse an RPC; the message goes to the program that has sent it."""
 
+    def __init__(self, message: str, number: int = -1) -> None:
+        """`number` is the reply's error_num. BOINC's own RPCs give -1 for nearly everything."""
+        super().__init__(message)
+        self.number = number
+
 
 Query = Callable[[sqlite3.Connection, Layout, str], str]
 
@@ -226,7 +231,10 @@ def query_reasons(settings: Settings, db: sqlite3.Connection, layout: Layout, re
 
 def query_advice(db: sqlite3.Connection, layout: Layout, request: str) -> str:
     """Return what most of a program's time goes to, if its author can change that."""
-    return element("advice", html.escape(time_shares.advice(db, Fields(request).name("batch_name"))))
+    advice = time_shares.advice(db, Fields(request).name("batch_name"))
+    if advice is None:
+        return ""
+    return element("advice", html.escape(advice.text)) + element("cause", advice.cause)
 
 
 def query_packaging(settings: Settings, db: sqlite3.Connection, layout: Layout, request: str) -> str:

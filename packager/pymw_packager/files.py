@@ -1,6 +1,5 @@
 """Reads, writes and hashes files, with errors that name the file and the remedy."""
 
-import codecs
 import contextlib
 import errno
 import os
@@ -36,36 +35,55 @@ def sha256_of(path: Path) -> str:
         return hashing.sha256(path)
 
 
-def read_text(path: Path) -> str:
+def read_text(path: Path, kind: type[Exception] | None = None) -> str:
     """Return the text of a small file; see `decoded`.
+
+    Args:
+        kind: the class of all errors, for callers outside of the packager.
 
     Raises:
         StorageError: the file cannot be read.
         FormatError: it is not text.
     """
-    with error_context(path, "read"):
+    with error_context(path, "read", kind or StorageError):
         content = path.read_bytes()
     try:
         return decoded(content)
     except ValueError as error:
-        raise FormatError(f"{path} is not UTF-8 text: {error}.") from error
+        raise (kind or FormatError)(f"{path} is not UTF-8 text: {error}.") from error
 
 
 def decoded(content: bytes) -> str:
-    """Decode a file that people edit, in any encoding that their editors use.
+    """Decode a file that people edit: UTF-8, or UTF-16 with a byte order mark, which PowerShell's `>` writes.
 
-    These are UTF-8, and UTF-16 with a byte order mark, which `>` writes in Windows' PowerShell. Lines of the
-    result end with "\\n". Raises a ValueError that says what to do.
+    Lines of the result end with "\\n". Raises a ValueError that names the line and says what to do.
     """
-    is_wide = content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
-    if not is_wide and b"\0" in content:
-        raise ValueError("it contains zero bytes, as UTF-16 does; save it as UTF-8")
+    import webencodings  # noqa: PLC0415  few programs read such a file
+
     try:
-        text = content.decode("utf-16" if is_wide else "utf-8-sig")
+        text, _ = webencodings.decode(content, "utf-8", errors="strict")
     except UnicodeDecodeError as error:
-        line = content.count(b"\n", 0, error.start) + 1
+        line = line_of_error(error)
         raise ValueError(f"line {line} has a character of another encoding; save it as UTF-8") from error
+    # UTF-16 without its mark is often valid UTF-8, with a zero beside each letter.
+    before, zero, _ = text.partition("\0")
+    if zero:
+        raise ValueError(f"line {_last_line(before)} has zero bytes, as UTF-16 does; save it as UTF-8")
+    return unix_lines(text)
+
+
+def unix_lines(text: str) -> str:
+    """Replace the line endings of Windows and of old Macs by line feeds."""
     return text.replace("\r\n", "\n").replace("\r", "\n")
+
+
+def line_of_error(error: UnicodeDecodeError) -> int:
+    """Return the number of the line that could not be decoded."""
+    return _last_line(error.object[: error.start].decode(error.encoding, "replace"))
+
+
+def _last_line(text: str) -> int:
+    return unix_lines(text).count("\n") + 1
 
 
 def straight_quotes(text: str) -> str:
@@ -87,24 +105,26 @@ def write_bytes(path: Path, data: bytes, mode: int = 0o644) -> None:
 
 
 @contextlib.contextmanager
-def error_context(path: Path, done: str) -> Iterator[None]:
-    """Turn an OSError into a StorageError that names the file, the cause and the remedy.
+def error_context(path: Path, action: str, kind: type[Exception] = StorageError) -> Iterator[None]:
+    """Turn an OSError in this block into an error that names the file, and says what failed and why.
 
     Args:
-        path: the file or folder, if the error names none.
-        done: the participle for the message: ``read`` or ``written``.
+        path: the file or folder to name, unless the OSError names another one.
+        action: what fails, as in "PATH cannot be read": "read", "written", "made", "opened", "run".
+        kind: the class of the error. A StorageError belongs to a build, and also says how to cure that.
     """
     try:
         yield
     except OSError as error:
-        place = path
-        if error.filename:
-            place = Path(error.filename)
-        elif error.errno in (errno.ENOSPC, errno.EDQUOT):
-            place = _fullest(path)
-        raise StorageError(
-            f"{place} cannot be {done}: {error.strerror or error}{_remedy(place, error.errno or 0)}."
-        ) from error
+        place = Path(str(error.filename or path))
+        if str(place).startswith(f"{path}."):  # the temporary name of this file
+            place = path
+        remedy = ""
+        if kind is StorageError:
+            if not error.filename and error.errno in (errno.ENOSPC, errno.EDQUOT):
+                place = _fullest(path)
+            remedy = f"{_remedy(place, error.errno or 0)}."
+        raise kind(f"{place} cannot be {action}: {error.strerror or error}{remedy}") from error
 
 
 def raise_error(error: OSError) -> NoReturn:

@@ -124,9 +124,11 @@ def test_a_table_gives_arguments_by_name(here: Path) -> None:
     (here / "t.csv").write_bytes(
         "Reihe 7;;\r\n\r\nTemperatur;Name;x\r\n3,5;$(ls) Müller;1\r\n".encode("cp1252")
     )
-    done = pymw(here, "map", "--from", "t.csv", "--", "./sim", "{temperatur}", "{Name}")
+    words = ["--from", "t.csv", "--", "./sim", "{temperatur}", "{Name}"]
+    done = pymw(here, "map", "--encoding", "cp1252", *words)
     assert results(done)[0]["stdout"] == "<3.5><$(ls) Müller>"
-    assert "t.csv is not UTF-8, and was read as Windows-1252" in done.stderr
+    done = pymw(here, "map", *words)
+    assert (done.returncode, done.stdout) == (2, "") and "line 4 of t.csv is not UTF-8 text" in done.stderr
 
 
 @pytest.mark.parametrize(

@@ -26,14 +26,12 @@ def read(path: Path, content: bytes, *wanted: str, **how: str) -> list[dict[str,
         PLAIN.encode(),
         PLAIN.encode("utf-8-sig"),
         PLAIN.encode("utf-16"),
-        PLAIN.encode("utf-16-le"),
-        PLAIN.encode("utf-16-be"),
-        PLAIN.encode("cp1252"),
+        ("\ufeff" + PLAIN).encode("utf-16-be"),
         PLAIN.replace("\n", "\r").encode(),
         PLAIN.replace("3.5,", " 3.5 ,").encode(),
         GERMAN.encode(),
         GERMAN.replace(";", "\t").encode("utf-16"),
-        GERMAN.replace("1.234", "1\xa0234").encode("cp1252"),
+        GERMAN.replace("1.234", "1\xa0234").encode(),
         GERMAN.replace("1.234", "1\u202f234").encode(),
         GERMAN.replace("1.234", "1 234").encode(),
         PLAIN.replace("1234", "1'234").encode(),
@@ -81,7 +79,7 @@ def test_a_list_has_the_same_lines_however_it_arrives(parts: list[bytes], size: 
         ("x,z\n1,2\n", "has no column y; line 1 has x, z"),
         ("x,y,Y\n1,2,3\n", "has 2 columns y, in line 1: rename one"),
         ("", "is empty"),
-        ("x,y\näöü,\udcff\n", "line 2 of .* is damaged: it is not UTF-8 like the rest"),
+        ("x,y\näöü,\udcff\n", "line 2 of .* is not UTF-8 text: save it as UTF-8"),
         ("PK\x03\x04", "is a workbook: save the sheet as CSV"),
     ],
 )
@@ -132,19 +130,42 @@ def test_any_bytes_are_a_table_or_an_error(content: bytes, tmp_path_factory: pyt
     assert all(row["x"] for row in rows)
 
 
+POLISH = "x;name\r\n1;Kielce\r\n2;Łęczyca\r\n"
+
+
 @pytest.mark.parametrize(
-    ("rows", "is_named"),
+    ("encoding", "line"), [("cp1250", 3), ("iso8859-2", 3), ("utf-16-le", 1), ("utf-16-be", 1), ("utf-32", 1)]
+)
+def test_no_encoding_is_guessed_and_any_can_be_named(encoding: str, line: int, tmp_path: Path) -> None:
+    content = POLISH.encode(encoding)
+    with pytest.raises(ArgumentError, match=rf"line {line} of .*t\.csv .*save it as UTF-8.*--encoding"):
+        read(tmp_path / "t.csv", content, "name")
+    assert read(tmp_path / "t.csv", content, "name", encoding=encoding)[1] == {"name": "Łęczyca"}
+
+    def bytewise(*how: str) -> list[str]:
+        return list(map_arguments.lines("standard input", (bytes([byte]) for byte in content), *how))
+
+    with pytest.raises(ArgumentError, match=f"line {line} of standard input .*--encoding"):
+        bytewise()
+    assert bytewise(encoding) == POLISH.splitlines()
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-16-le", "utf-16-be"])
+def test_a_byte_order_mark_may_arrive_in_pieces(encoding: str) -> None:
+    pieces = (bytes([byte]) for byte in f"\ufeff{POLISH}".encode(encoding))
+    assert list(map_arguments.lines("list", pieces)) == POLISH.splitlines()
+
+
+@pytest.mark.parametrize(
+    ("content", "encoding", "message"),
     [
-        ("a,20.25,1000.5\nb,28,2042.25\nTotal,48.25,3042.75", True),
-        ("a,1,7\nb,2,9\nSumme,3,8", True),
-        ("a,0.33,10\nb,0.33,20\nc,0.33,40\n,1.00,70", True),
-        ("a,1,5\nb,2,5\nc,3,5", False),
-        ("a,0,0\nb,0,0\nc,0,0\nd,0,0", False),
-        ("a,1,2\nb,2,3\nTotal protein,4,4", False),
+        ("x\nĊ\n".encode("utf-16") + b"\0\xd8a\0", "", "line 3 of"),
+        (b"x\r1\r\x81", "cp1252", "line 3 of .* is not cp1252 text"),
+        (b"x\0", "utf-16", "line 1 of .* is not utf-16 text"),
+        (b"x", "polish", "--encoding polish is unknown"),
+        (b"x", "hex", "--encoding hex is unknown"),
     ],
 )
-def test_a_last_row_with_the_sums_of_the_others_is_named(tmp_path: Path, rows: str, is_named: bool) -> None:
-    (tmp_path / "table.csv").write_text(f"name,x,y\n{rows}")
-    table = table_file.read(tmp_path / "table.csv", ["x"])
-    assert len(table.rows) == rows.count("\n") + 1
-    assert (f"line {len(table.rows) + 1} of" in table.note) == is_named
+def test_damaged_text_and_wrong_encodings_are_named(content, encoding, message, tmp_path: Path) -> None:
+    with pytest.raises(ArgumentError, match=message):
+        read(tmp_path / "t", content, "x", encoding=encoding)

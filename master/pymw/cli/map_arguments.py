@@ -5,17 +5,13 @@ from __future__ import annotations
 import itertools
 import math
 import os
-import re
 import sys
 from collections.abc import Iterable, Iterator, Sequence
 from functools import partial
-from pathlib import Path
 
-from pymw_packager import command
 from pymw_packager.user_path import user_path
-from pymw_packager.warn_once import WarnOnce
 
-from pymw.cli import table_file
+from pymw.cli import text_lines
 from pymw.errors import ArgumentError
 
 
@@ -61,26 +57,11 @@ def _lists(names: Sequence[str], encoding: str) -> Iterable[str]:
 
 def _list(name: str, encoding: str) -> Iterable[str]:
     if name != "-":
-        return list(lines(name, iter([user_path(name).read_bytes()]), encoding))
+        return list(lines(name, [user_path(name).read_bytes()], encoding))
     # Not sys.stdin: Python aborts at its exit if another thread still waits in a buffered stream.
     return lines("standard input", iter(partial(os.read, sys.stdin.fileno(), 1 << 16), b""), encoding)
 
 
-def lines(name: str, pieces: Iterator[bytes], encoding: str = "") -> Iterator[str]:
+def lines(name: str, pieces: Iterable[bytes], encoding: str = "") -> Iterator[str]:
     """Yield the non-empty lines of a file as its pieces arrive. Raises ArgumentError."""
-    first = next(pieces, b"")
-    if encoding or not table_file.is_plain(first):
-        first, encoding = table_file.decoded(Path(name), first + b"".join(pieces), encoding)[0].encode(), ""
-    rest = b""
-    warnings = WarnOnce()
-    for piece in itertools.chain([first], pieces, [b"\n"]):
-        *complete, rest = re.split(b"[\r\n]", rest + piece)
-        for line in complete:
-            # Each by itself: `find` lists names in the encodings in which they were created.
-            text = line.decode("utf-8", "surrogateescape").removeprefix("\ufeff")
-            if re.search("[\udc80-\udcff]", text) and not os.path.lexists(text):
-                text = line.decode("cp1252", "surrogateescape")
-                guessed = table_file.GUESSED.format(f"{line!r} in {name}")
-                warnings.warn(guessed, topic="encoding", show=partial(command.complain, "pymw"))
-            if text.strip():
-                yield text
+    return filter(str.strip, text_lines.read(name, pieces, encoding, names_files=True))

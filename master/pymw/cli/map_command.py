@@ -84,7 +84,7 @@ def add_to(commands: Any) -> None:
         help="take the arguments from a CSV file with a header",
     )
     parser.add_argument(
-        "--encoding", default="", help="the encoding of the CSV file or list (default: detect it)"
+        "--encoding", default="", help="the encoding of the CSV file or list (default: UTF-8)"
     )
     parser.add_argument(
         "--decimal", choices=[",", "."], default="", help="the decimal separator of the CSV file"

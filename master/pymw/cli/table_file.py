@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import codecs
 import csv
-import math
 import re
 import unicodedata
 from collections.abc import Collection, Sequence
@@ -12,10 +10,10 @@ from dataclasses import dataclass
 from itertools import zip_longest
 from pathlib import Path
 
+from pymw.cli import text_lines
 from pymw.errors import ArgumentError
 
 _DELIMITERS = ",;\t|"
-_WORKBOOKS = (b"PK\x03\x04", b"\xd0\xcf\x11\xe0")  # .xlsx and .ods, .xls
 _SEPARATOR = re.compile(r"sep=(.)\s*\n", re.IGNORECASE)  # Excel writes and obeys this in the first line
 # Numbers with a decimal comma or a decimal point; 1,234 and 1.234 may be either.
 _NUMBERS = {
@@ -26,8 +24,6 @@ _EITHER = re.compile(r"[+-]?\d+([.,]\d+)?([eE][+-]?\d+)?")
 # Thousands as French and Swiss spreadsheets write them: with some kind of space, or an apostrophe.
 _GROUPED = re.compile(r"[+-]?[1-9]\d{0,2}([\s'\u2019])\d{3}(\1\d{3})*([.,]\d+)?")
 _ASCII = {0x2212: "-"} | {0xFEE0 + ord(sign): sign for sign in "+-.0123456789"}  # minus, full-width forms
-_TOTAL = re.compile(r"\b(total|sum|gesamt|somm|insgesamt)", re.IGNORECASE)
-GUESSED = "{} is not UTF-8, and was read as Windows-1252: set --encoding if that is wrong"
 
 
 @dataclass(frozen=True)
@@ -48,10 +44,11 @@ def read(path: Path, wanted: Collection[str], encoding: str = "", decimal: str =
     """Return the columns with these names, in any order and below any title.
 
     Names are compared case-insensitively, and punctuation counts as "_". Cells are returned as text,
-    unchanged, except that a decimal comma in a column of numbers becomes a point. An empty `encoding` or
-    `decimal` is detected. Raises ArgumentError that names the line and the remedy; OSError.
+    unchanged, except that a decimal comma in a column of numbers becomes a point. An empty `decimal` is
+    detected; for `encoding` see text_lines.py. Raises ArgumentError that names the line and the remedy;
+    OSError.
     """
-    text, note = decoded(path, path.read_bytes(), encoding)
+    text = "\n".join(text_lines.read(str(path), [path.read_bytes()], encoding))
     separator = _SEPARATOR.match(text)
     delimiters = separator[1] if separator else _DELIMITERS
     keys = {name: _key(name) for name in wanted}
@@ -70,9 +67,10 @@ def read(path: Path, wanted: Collection[str], encoding: str = "", decimal: str =
     columns = {name: _plain(path, name, column, sure, delimiter) for name, column in cells.items()}
     # Where commas separate the cells, they are not the decimal separator.
     has_commas = delimiter == "," and len(header.cells) > 1
+    note = ""
     if len(sure) != 1 and not has_commas:
         note += _notes_on_points(path, cells)
-    note += _notes_on_text(path, columns) + _note_on_sums(path, lines)
+    note += _notes_on_text(path, columns)
     return Table(_rows(path, columns, lines), note)
 
 
@@ -99,36 +97,6 @@ def _notes_on_text(path: Path, columns: dict[str, list[str]]) -> str:
     return note
 
 
-def _note_on_sums(path: Path, lines: Sequence[_Line]) -> str:
-    """Return a line if the last row has the sums of the others, as that of a spreadsheet often does."""
-    if len(lines) < 3:
-        return ""
-    columns = zip_longest(*[line.cells for line in lines], fillvalue="")
-    are_sums = [_ends_with_sum(column) for column in columns if column[-1] and _marks(column)]
-    has_label = any(map(_TOTAL.search, lines[-1].cells))
-    # Without a label, the column 1, 2, 3 is more likely a series.
-    is_unlikely = sum(are_sums) > 1 or len(lines) > 3
-    if not (any(are_sums) and (has_label or (is_unlikely and 2 * sum(are_sums) >= len(are_sums)))):
-        return ""
-    return (
-        f"\nline {lines[-1].number} of {path} has the sums of the lines above it, and runs as a task, too: "
-        "remove it if it is a total"
-    )
-
-
-def _ends_with_sum(column: Sequence[str]) -> bool:
-    """Return whether the last of some numbers is the sum of the others, apart from their rounding."""
-    cells = [cell for cell in _ungrouped(column) if cell]
-    for mark in _marks(column):
-        thousands = "." if mark == "," else ","
-        *others, last = [float(cell.replace(thousands, "").replace(mark, ".")) for cell in cells]
-        decimals = len(cells[-1].partition(mark)[2])
-        rounding = len(cells) * 0.5 / 10**decimals if decimals else 0
-        if last and math.isclose(sum(others), last, abs_tol=min(rounding, abs(last) / 100)):
-            return True
-    return False
-
-
 def _rows(path: Path, columns: dict[str, list[str]], lines: Sequence[_Line]) -> list[dict[str, str]]:
     """Return the rows that are not empty. Raises ArgumentError for one that lacks only some cells."""
     rows = []
@@ -141,44 +109,6 @@ def _rows(path: Path, columns: dict[str, list[str]], lines: Sequence[_Line]) -> 
                 )
             rows.append(row)
     return rows
-
-
-def is_plain(start: bytes) -> bool:
-    """Return whether a file that begins like this can be split at line feeds: not UTF-16 or a workbook."""
-    return b"\0" not in start and not start.startswith(
-        (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE, *_WORKBOOKS)
-    )
-
-
-def decoded(path: Path, data: bytes, encoding: str) -> tuple[str, str]:
-    """Return a file's text, and a note if its encoding is a guess."""
-    if data.startswith(_WORKBOOKS):
-        raise ArgumentError(f"{path} is a workbook: save the sheet as CSV")
-    note = ""
-    if not encoding:
-        half = data[1::2].count(0), data[::2].count(0)
-        if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
-            encoding = "utf-16"
-        elif max(half) > len(data) // 5:
-            encoding = "utf-16-le" if half[0] > half[1] else "utf-16-be"
-        else:
-            encoding = "utf-8-sig"
-            try:
-                data.decode(encoding)
-            except UnicodeDecodeError as error:
-                marred = data.decode("utf-8", "replace")
-                if sum(character > "\x7f" for character in marred) > 2 * marred.count("\ufffd"):
-                    line = data.count(b"\n", 0, error.start) + 1
-                    raise ArgumentError(
-                        f"line {line} of {path} is damaged: it is not UTF-8 like the rest"
-                    ) from error
-                encoding = "cp1252"
-                note = GUESSED.format(path)
-    try:
-        text = data.decode(encoding)
-    except (UnicodeError, LookupError) as error:
-        raise ArgumentError(f"{path} cannot be read: {error}; choose another --encoding") from error
-    return text.removeprefix("\ufeff").replace("\r\n", "\n").replace("\r", "\n"), note
 
 
 def _key(name: str) -> str:

@@ -4,14 +4,15 @@
     _target_: models.Ricker
     dark: frames/dark.fits
 
-A file in any encoding is accepted.
+The program reads such a file itself, in an encoding of its choice. So bytes that are not UTF-8 are not an
+error here: most names are ASCII, and are found all the same.
 """
 
 from __future__ import annotations
 
 from pathlib import Path
 
-from pymw_packager.files import decoded
+from pymw_packager.files import unix_lines
 
 _SUFFIXES = (".cfg", ".conf", ".gin", ".ini", ".json", ".toml", ".yaml", ".yml")
 
@@ -27,8 +28,7 @@ def text_of(path: Path, max_bytes: int) -> str:
         return ""
     if len(content) > max_bytes:
         return ""
-    try:
-        return decoded(content)
-    except ValueError:
-        # Most names are ASCII, so without the zeros of UTF-16 every other usual encoding reads alike.
-        return content.replace(b"\0", b"").decode("latin-1")
+    import webencodings  # noqa: PLC0415  few programs need it
+
+    text, _ = webencodings.decode(content, "utf-8", errors="replace")
+    return unix_lines(text)

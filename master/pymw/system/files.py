@@ -14,10 +14,11 @@ import shutil
 import sqlite3
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
+from functools import partial
 from pathlib import Path
 
+from pymw_packager import files as packager_files
 from pymw_packager import locks
-from pymw_packager.files import decoded
 from pymw_worker.system import durable
 
 from pymw.errors import ProjectError, PyMWError
@@ -25,23 +26,8 @@ from pymw.errors import ProjectError, PyMWError
 PRIVATE = 0o600  # only for the owner
 PUBLIC = 0o644  # readable by all users, such as that of a web server
 
-
-@contextlib.contextmanager
-def error_context(path: Path, action: str, kind: type[PyMWError] = ProjectError) -> Iterator[None]:
-    """Turn an OSError in this block into an error that names the file, and says what failed and why.
-
-    Args:
-        path: the file or folder to name, unless the OSError names another one.
-        action: what fails, as in "PATH cannot be read": "read", "written", "made", "opened", "run".
-        kind: class of the error that is raised.
-    """
-    try:
-        yield
-    except OSError as error:
-        named = str(error.filename or path)
-        # The name of a temporary file begins with the final name.
-        named = str(path) if named.startswith(f"{path}.") else named
-        raise kind(f"{named} cannot be {action}: {error.strerror or error}") from error
+error_context = partial(packager_files.error_context, kind=ProjectError)
+read_text = partial(packager_files.read_text, kind=ProjectError)
 
 
 def sync(folder: Path) -> None:
@@ -145,16 +131,6 @@ def write_durably(path: Path, data: bytes, mode: int) -> None:
     """Write a file that survives a power failure under its name. Raises OSError."""
     write(path, [data], mode)
     sync_folder(path.parent)
-
-
-def read_text(path: Path) -> str:
-    """Return the text of a small file, such as a key. Raises ProjectError."""
-    with error_context(path, "read"):
-        content = path.read_bytes()
-    try:
-        return decoded(content)
-    except ValueError as error:
-        raise ProjectError(f"{path} is not UTF-8 text: {error}") from error
 
 
 @contextmanager

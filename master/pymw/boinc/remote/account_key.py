@@ -78,7 +78,7 @@ def where_to_get(is_embedded: bool) -> str:
 
 def read_key(path: Path) -> AccountKey:
     """Read a file with an account key. Raises KeyFileError, for example if other users can read the file."""
-    with files.error_context(path, "read", KeyFileError), path.open("rb") as file:
+    with files.error_context(path, "read", kind=KeyFileError), path.open("rb") as file:
         mode = os.fstat(file.fileno()).st_mode
         content = file.read(_LARGEST)
     if os.name == "posix" and stat.S_IMODE(mode) & 0o077:

@@ -191,7 +191,7 @@ class Collection:
         path = self._folder / f"{job}.{number}.{next(self._downloads)}"
         max_nbytes = self._jobs.max_nbytes(job, number) or _MAX_NBYTES[number]
         try:
-            with files.error_context(path, "written", Unwritable), path.open("w+b") as file:
+            with files.error_context(path, "written", kind=Unwritable), path.open("w+b") as file:
                 self._rpc.output(result, number, file, max_nbytes)
         except ProjectError:
             path.unlink(missing_ok=True)  # an incomplete file also needs space

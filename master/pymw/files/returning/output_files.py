@@ -100,7 +100,7 @@ class OutputFiles:
         with self._lock:
             if task not in self._places:
                 if self._temporary is None:
-                    with files.error_context(self.folder, "written", InterfaceError):
+                    with files.error_context(self.folder, "written", kind=InterfaceError):
                         self._has_made_folder = not self.folder.exists()
                         self.folder.mkdir(parents=True, exist_ok=True)
                         self._temporary = TemporaryFolder(self.folder)

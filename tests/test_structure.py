@@ -79,22 +79,6 @@ system
 archive_imports errors names old_paths permissions text
 """
 LAYERS = {"pymw": MASTER_LAYERS, "pymw_server": SERVER_LAYERS, "pymw_worker": WORKER_LAYERS}
-# Masters send the sources of these modules in bundles, also to workers that know only the old paths.
-TRAVELLING = (
-    "pymw_worker.files.",
-    "pymw_worker.pickling.added_attributes",
-    "pymw_worker.task_process.blobs",
-    "pymw_worker.task_process.call_checks",
-    "pymw_worker.task_process.contents",
-    "pymw_worker.task_process.library_settings",
-    "pymw_worker.task_process.old_copies",
-    "pymw_worker.task_process.pool_state",
-    "pymw_worker.task_process.program_state",
-    "pymw_worker.task_process.task_changes",
-    "pymw_worker.task_process.unsent",
-    "pymw_worker.wrappers.calls",
-    "pymw_worker.wrappers.command",
-)
 # What other Pythons' standard libraries have. Copies of cloudpickle travel with the worker.
 WORKER_MAY_IMPORT = {
     "__builtin__",
@@ -135,13 +119,7 @@ def statements_in(path: Path) -> list[ast.AST]:
 
 @functools.cache
 def imports(module: str) -> list[str]:
-    """All modules that this one imports, by their present paths."""
-    return [old_paths.MOVED.get(name, name) for name in written_imports(module)]
-
-
-@functools.cache
-def written_imports(module: str) -> list[str]:
-    """The imports as they are written: for `from a import b`, a.b if that is a module, otherwise a."""
+    """All modules that this one imports: for `from a import b`, a.b if that is a module, otherwise a."""
     path = MODULES[module]
     package = module if path.name == "__init__.py" else module.rpartition(".")[0]
     names = []
@@ -203,13 +181,12 @@ def test_each_layer_imports_only_lower_ones(package: str) -> None:
     assert wrong == []
 
 
-def test_only_the_modules_that_travel_import_the_old_paths_and_they_import_no_new_ones() -> None:
-    new_paths = {"pymw_worker.old_paths", *old_paths.MOVED.values()}
+def test_only_stored_data_names_the_workers_old_paths() -> None:
     wrong = [
         f"{module} imports {name}"
         for module in MODULES
-        for name in written_imports(module)
-        if name in (new_paths if module.startswith(TRAVELLING) else old_paths.MOVED)
+        for name in imports(module)
+        if name in old_paths.MOVED
     ]
     assert wrong == []
 

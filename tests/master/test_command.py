@@ -16,8 +16,6 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from pymw.files import parcels
-from pymw.programs.bundles import older_workers
-from pymw_worker.files import parcels as worker_parcels
 from pymw_worker.formats import bundle
 from pymw_worker.wrappers import command as worker
 
@@ -166,7 +164,6 @@ def test_files_of_the_user_are_never_replaced_or_removed(
     with ProcessPoolExecutor(1) as processes, pymw.Master(processes) as master:
         assert master.submit(pymw.command("cat"), Path("in.txt")).result().stdout == "mine"
     Path("other").write_text("sent", encoding="utf-8")
-    monkeypatch.setitem(sys.modules, older_workers.PARCELS, worker_parcels)
     parcel = parcels.Parcel({"in.txt": Path("other"), "new/a": Path("other")}, None)
     pickle.loads(parcels.completed(parcels.added(pickle.dumps(None), [parcel])).call)
     assert worker.Command(["cat"])("in.txt", "new/a").stdout == "minesent"

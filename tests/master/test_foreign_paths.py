@@ -12,9 +12,10 @@ from pathlib import Path, PurePosixPath, PureWindowsPath
 import pytest
 from pymw import results
 from pymw.programs import code_bundle
-from pymw.programs.bundles import foreign_paths
+from pymw.programs.bundles import worker_calls
 from pymw.programs.graph import os_functions
 from pymw_worker.pickling import reducers
+from pymw_worker.task_process import foreign_paths
 
 pytestmark = pytest.mark.moderate
 
@@ -69,7 +70,9 @@ import pathlib, pickle
 assert pickle.loads({pickled!r}) == pathlib.Path("C:/data/a.csv")
 assert type(pathlib.PureWindowsPath("a")).__name__ == "PureWindowsPath"
 """
-    subprocess.run([sys.executable, "-S", "-c", foreign_paths.statements(system) + check], check=True)
+    subprocess.run(
+        [sys.executable, "-c", worker_calls.in_source(foreign_paths.accept, system) + check], check=True
+    )
 
 
 def test_a_subclass_of_the_program_s_paths_is_one_of_the_task_s_system() -> None:
@@ -80,12 +83,12 @@ def test_a_subclass_of_the_program_s_paths_is_one_of_the_task_s_system() -> None
 import pathlib, pickle
 class Table(pathlib.{kind}Path):
     pass
-{foreign_paths.statements(system)}
+{worker_calls.in_source(foreign_paths.accept, system)}
 table = Table({text!r})
 assert table == pathlib.Path("a/b.csv") and type(table.parent / "c") is Table and not table.exists()
 assert pickle.loads(pickle.dumps(table)) == table
 """
-    subprocess.run([sys.executable, "-S", "-c", program], check=True)
+    subprocess.run([sys.executable, "-c", program], check=True)
 
 
 def test_a_module_that_names_posixpath_or_ntpath_keeps_it() -> None:
@@ -98,11 +101,11 @@ def test_a_module_that_names_posixpath_or_ntpath_keeps_it() -> None:
 def test_the_keys_of_runs_do_not_cover_any_of_this(bundled, monkeypatch: pytest.MonkeyPatch) -> None:
     function = partial(suffix_of, Path("data/a.csv"))
     code = bundled(function)
-    monkeypatch.setattr(foreign_paths, "statements", lambda: "pass")
+    monkeypatch.setattr(foreign_paths, "accept", os.fspath)
     without = bundled(function)
     assert code.key == without.key and code.digest != without.digest
 
 
 def test_their_words_do_not_count_as_names_of_files_that_the_function_needs() -> None:
     mentions = code_bundle.from_source(suffix_of).mentions
-    assert "suffix" in mentions and mentions.isdisjoint(["name", "args"])
+    assert "suffix" in mentions and mentions.isdisjoint(["accept", "value"])

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 from pymw.programs import code_bundle
-from pymw.programs.bundles import older_workers, oldest_python
+from pymw.programs.bundles import oldest_python, python_2
 from pymw.programs.code_bundle import CodeBundle
 from pymw_worker.formats import bundle
 
@@ -71,7 +71,7 @@ def test_a_source_determines_the_oldest_python(source: str) -> None:
 def test_a_python_that_is_old_enough_gives_the_same_value_and_no_other_one_does(
     version: str, find_python: Callable[[str], Path], tmp_path: Path
 ) -> None:
-    texts = {source: older_workers.adapted(source, asked) for source, asked in SOURCES.items()}
+    texts = {source: python_2.adapted(source, asked) for source, asked in SOURCES.items()}
     here = []
     for text in texts.values():
         names: dict[str, Callable[[], object]] = {}

@@ -11,10 +11,8 @@ import json
 import logging
 import mimetypes
 import pickle
-import pkgutil
 import random
 import re
-import subprocess
 import sys
 import warnings
 import zipfile
@@ -29,15 +27,12 @@ from typing import Any
 import numpy as np
 import pandas as pd
 import pymw
-import pymw_worker
 import pytest
-from pymw.programs import code_bundle
 from pymw.programs.graph.traversal import take_snapshot
 from pymw.programs.notices import Workers
 from pymw.programs.settings import program_text, seeds, values
 from pymw.programs.settings.in_text import TextSearch
 from pymw.programs.settings.packing import PackedSettings
-from pymw_worker.formats import bundle
 from pymw_worker.task_process import library_settings as in_tasks
 from pymw_worker.task_process.library_settings import table
 from pymw_worker.task_process.library_settings.place import Place
@@ -504,37 +499,3 @@ def test_log_messages_of_a_task_have_the_program_s_format(capsys: pytest.Capture
     in_tasks.leave()
     assert capsys.readouterr().out == "INFO: hello\n"
     assert not logger.handlers
-
-
-def test_workers_of_earlier_releases_make_settings_as_well(tmp_path: Path) -> None:
-    made = ((("decimal", "getcontext", "decimal"), table.read(Place(("decimal", "getcontext", "decimal")))),)
-    precise = ((made[0][0], (50, *made[0][1][1:])),)
-    code = code_bundle.pickled(third, settings=precise)
-    # What these workers have of it: the package, its exceptions, and how it writes text.
-    (tmp_path / "pymw_worker" / "task_process").mkdir(parents=True)
-    (tmp_path / "pymw_worker" / "__init__.py").touch()
-    (tmp_path / "pymw_worker" / "task_process" / "__init__.py").touch()
-    (tmp_path / "pymw_worker" / "container.py").touch()  # only large data would use it
-    for name in ("errors.py", "text.py"):
-        source = Path(str(pymw_worker.__file__)).with_name(name)
-        (tmp_path / "pymw_worker" / name).write_text(source.read_text())
-    (tmp_path / "function").write_bytes(bundle.read(code.data).function())
-    (tmp_path / "tests.py").touch()
-    program = "import pickle, sys; print(pickle.load(open('function', 'rb'))())"
-    done = subprocess.run(
-        [sys.executable, "-c", program],
-        cwd=tmp_path,
-        env={"PYTHONPATH": str(tmp_path)},
-        capture_output=True,
-        text=True,
-        timeout=60,
-        check=False,
-    )
-    assert done.stdout.strip() == "0." + 50 * "3", done.stderr
-
-
-def test_older_workers_get_all_modules_of_the_package() -> None:
-    assert sorted(in_tasks.PARTS) == [module.name for module in pkgutil.iter_modules(in_tasks.__path__)]
-
-
-third = eval("lambda: __import__('decimal').Decimal(1) / 3", {"__name__": "__main__"})

@@ -1,4 +1,8 @@
-"""Programs and bundles import the worker's modules by the paths that earlier releases had."""
+"""Stored bundles and values import the worker's modules by the paths that earlier releases had.
+
+app_version_1.3.0.tar.xz is from commit 55ac0e7b, the last release whose worker had its modules at the top:
+`pymw-package --platform x86_64-pc-linux-gnu --interpreter none --app-version 1.30`.
+"""
 
 import importlib
 import re
@@ -6,7 +10,6 @@ import tarfile
 import zipfile
 from pathlib import Path
 
-import pytest
 from pymw_worker import old_paths
 
 HERE = Path(__file__).parent
@@ -25,9 +28,8 @@ def words(source):
     return set(re.findall(rb"\w+", source))
 
 
-@pytest.mark.parametrize("release", ["1.2.0", "1.3.0"])
-def test_each_path_of_a_released_worker_leads_to_the_module_that_is_most_like_the_released_one(release):
-    released = released_modules(release)
+def test_each_path_of_a_released_worker_leads_to_the_module_that_is_most_like_the_released_one():
+    released = released_modules("1.3.0")
     assert len(released) > 30
     todays = {path: words(Path(importlib.import_module(path).__file__).read_bytes()) for path in released}
     for path, source in released.items():
@@ -45,5 +47,5 @@ def test_an_old_path_imports_the_moved_module_itself_and_no_copy():
 
 def test_the_table_has_only_paths_that_a_release_had():
     names = "file_functions", "output_limits", "path_strings", "placed_files", "value_strings"
-    only_in_bundles = {f"pymw_worker.{name}" for name in names}
+    only_in_bundles = {f"pymw_worker.{name}" for name in names} | {"pymw_parcels"}
     assert old_paths.MOVED.keys() - released_modules("1.3.0").keys() == only_in_bundles

@@ -212,7 +212,6 @@ def test_numpy_stays_imported_when_variables_or_the_number_of_calls_change(carri
     carrier.begin()
     assert call(1, {}) == (False, 1)
     assert call(2, {}) == (True, 2)
-    assert call(3, {"pymw_calls.py": b""}) == (True, 3)
     assert call(3, {"model.py": b""}) == (False, 3)
     assert call(3, {"model.py": b""}, "other") == (False, 3)
 

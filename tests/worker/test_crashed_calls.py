@@ -1,7 +1,5 @@
 """A job of a run goes on with its next call after one has crashed, unless the computer may be the cause."""
 
-from pathlib import Path
-
 import pytest
 from pymw_worker.boinc import exit_codes
 from pymw_worker.formats import bundle
@@ -12,7 +10,8 @@ from tests.support.soak import more
 pytestmark = pytest.mark.slow
 
 SOURCE = """
-import os, signal, pymw_calls
+import os, signal
+from pymw_worker.wrappers import calls as pymw_calls
 
 def one(action):
     if action == "exit":
@@ -26,8 +25,7 @@ task = pymw_calls.Calls(one)
 
 
 def job_of(jobs, actions: list[str], survives: bool = True):
-    modules = {"pymw_calls.py": Path(calls.__file__).read_bytes()}
-    code = bundle.pack("source", "task", "2.5-", SOURCE.encode(), modules)
+    code = bundle.pack("source", "task", "2.5-", SOURCE.encode())
     return jobs("", [(action,) for action in actions], None, False, survives, code=code)
 
 

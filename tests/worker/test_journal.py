@@ -22,13 +22,14 @@ def append():
         os.kill(os.getpid(), 15)
     return open("work").read()
 
-def task(expressions, token):
-    return Calls(lambda text: eval(text))([(each,) for each in expressions], None, False, False, True, token)
+def task(expressions, are_submits):
+    calls = [(each,) for each in expressions]
+    return Calls(lambda text: eval(text))(calls, None, False, False, True, are_submits)
 """
 
 
-def in_parts(jobs, *expressions, token=None):
-    job = jobs(CALLS, expressions, token)
+def in_parts(jobs, *expressions, are_submits=False):
+    job = jobs(CALLS, expressions, are_submits)
     job.client.link(parts.mark(0), str(job.path(names.BUNDLE)))
     return job
 
@@ -48,7 +49,7 @@ def test_a_journal_does_not_lift_the_limit_of_postponements(jobs):
 
 
 def test_submits_share_a_job_in_a_process_that_is_not_kept(jobs):
-    job = in_parts(jobs, "0", "1", "2", token="token")
+    job = in_parts(jobs, "0", "1", "2", are_submits=True)
     assert job.run() == 0
     assert job.value() == (0, [0, 1, 2], {})
 

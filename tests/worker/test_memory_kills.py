@@ -28,7 +28,8 @@ def task(saves):
     return checkpoint.load(0)
 """
 CALLS = """
-import os, pymw_calls
+import os
+from pymw_worker.wrappers import calls as pymw_calls
 def one(number):
     with open(os.environ["PYMW_SLOT"] + "/made", "a") as made:
         made.write(str(number))
@@ -170,8 +171,7 @@ def test_a_checkpoint_outlasts_an_hours_shortage(jobs: Jobs, tmp_path: Path) -> 
 
 
 def group(jobs: Jobs, numbers: list[int], survives: bool) -> Job:
-    modules = {"pymw_calls.py": Path(calls.__file__).read_bytes()}
-    code = bundle.pack("source", "task", "2.5-", CALLS.encode(), modules)
+    code = bundle.pack("source", "task", "2.5-", CALLS.encode())
     return jobs("", [(number,) for number in numbers], None, False, survives, code=code)
 
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import pickle
-from pathlib import Path
 
 import pytest
 from pymw import errors, results
@@ -12,7 +11,6 @@ from pymw.boinc.protocol.endings import Attempt, ending_of
 from pymw.boinc.protocol.statuses import Outcome
 from pymw.results.worker_files import read_ending
 from pymw_worker.formats import arguments, bundle
-from pymw_worker.wrappers import calls
 
 from tests.worker.job import Job, Jobs
 
@@ -172,10 +170,9 @@ def test_a_task_that_died_in_each_python_raises_worker_died() -> None:
 
 
 def test_a_job_of_several_calls_fails_as_a_whole_by_the_computer_s_fault(jobs: Jobs) -> None:
-    one = "import errno, pymw_calls\ndef one(code):\n    raise OSError(getattr(errno, code), 'refused')\n"
-    source = f"{one}task = pymw_calls.Calls(one)\n"
-    modules = {"pymw_calls.py": Path(calls.__file__).read_bytes()}
-    code = bundle.pack("source", "task", "2.5-", source.encode(), modules=modules)
+    one = "import errno\ndef one(code):\n    raise OSError(getattr(errno, code), 'refused')\n"
+    source = f"{one}from pymw_worker.wrappers import calls\ntask = calls.Calls(one)\n"
+    code = bundle.pack("source", "task", "2.5-", source.encode())
     for name, status in (("ENOENT", 0), ("EIO", 206)):
         job = jobs(source, [pickle.dumps(((name,), {}), 2)], code=code)
         assert job.run() == status

@@ -1,7 +1,8 @@
-"""Modules that earlier releases had at another path: code that imports them there continues to work.
+"""The paths by which stored data names the worker's modules: values, saved arguments, and code bundles.
 
-Users' programs do so. So do pickles, and the modules that travel in bundles, because a worker of any age must
-be able to load them.
+A bundle of PyMW 1.x has its own copies of up to twenty modules, and puts them into sys.modules unless the
+worker's have the same VERSION. None has a VERSION now, so such a bundle always runs the copies for which its
+pickle was written. The copies import other modules by these paths; tests/released shows that they still work.
 """
 
 import sys
@@ -46,12 +47,13 @@ MOVED = {
     "pymw_worker.values": "pymw_worker.pickling.values",
     "pymw_worker.words": "pymw_worker.formats.line_words",
     "pymw_worker.zones": "pymw_worker.pickling.zones",
-    # No release had these paths. They are the names in bundles, because older workers lack the folder.
+    # Only bundles and arguments have had these paths.
     "pymw_worker.file_functions": "pymw_worker.files.file_functions",
     "pymw_worker.output_limits": "pymw_worker.files.output_limits",
     "pymw_worker.path_strings": "pymw_worker.files.path_strings",
     "pymw_worker.placed_files": "pymw_worker.files.placed_files",
     "pymw_worker.value_strings": "pymw_worker.files.value_strings",
+    "pymw_parcels": "pymw_worker.files.parcels",
 }
 _OLD_PATHS = dict([(new, old) for old, new in MOVED.items()])
 
@@ -60,6 +62,11 @@ def follow():
     """Make imports of an old path return the module at its new one."""
     if _finder not in sys.meta_path:
         sys.meta_path.append(_finder)
+
+
+def loaded(name):
+    """Return a module if it is loaded, or the copy that a bundle has put under its old path; else None."""
+    return sys.modules.get(_OLD_PATHS[name]) or sys.modules.get(name)
 
 
 def name_in_pickles(name):

@@ -46,7 +46,6 @@ from pymw.files.uses.record import Use
 from pymw.files.uses.values import UNKNOWN
 from pymw.future import Future
 from pymw.programs import joblib_batches
-from pymw.programs.bundles import older_workers
 from pymw.programs.changes import fingerprint
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.command import FileName
@@ -611,12 +610,11 @@ def _with_modules(code: CodeBundle, names: frozenset[str], function: _Function) 
 
 
 def _with_files(code: CodeBundle, files: Mapping[str, Path], has_own_folder: bool) -> CodeBundle:
-    """Return a bundle that also has these files, and can unpack parcels. Raises FunctionError."""
+    """Return a bundle that also has these files, and a folder for parcels. Raises FunctionError."""
     before = bundle.read(code.data)
     present = before.inputs()
     added = data_files.read({name: path for name, path in files.items() if name not in present})
     members = {bundle.FILES + name: content for name, content in added.contents.items()}
-    members[f"{bundle.MODULES}{older_workers.PARCELS}.py"] = older_workers.parcels_source()
     if not has_own_folder:
         members[bundle.FILES + data_files.FOLDER_MARK] = b""
     facts = dict(before.file_facts)

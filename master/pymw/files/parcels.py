@@ -28,7 +28,6 @@ from pymw_worker.files import parcels as worker
 from pymw.errors import ArgumentError
 from pymw.files import data_files
 from pymw.files.spool import Content, Spool, StreamedContainer, in_memory
-from pymw.programs.bundles.older_workers import PARCELS
 from pymw.programs.changes import fingerprint
 from pymw.programs.large_data import blobs
 
@@ -260,7 +259,7 @@ def completed(call: bytes, may_share: bool = False, may_stream: bool = False) ->
 def plain(call: bytes) -> bytes:
     """Return completed arguments without their parcels, for readers that run no code."""
     protocol, rest = call[:2], call[2:]
-    while rest.startswith(pickle.GLOBAL + f"{PARCELS}\n".encode()):
+    while rest.startswith(pickle.GLOBAL + f"{worker.NAME}\n".encode()):
         position = rest.find(b"\n" + pickle.MARK) + 2
         while rest[position : position + 1] in (pickle.BINUNICODE, pickle.BINBYTES):
             position += 5 + int.from_bytes(rest[position + 1 : position + 5], "little")
@@ -284,7 +283,7 @@ def _needing(pickled: bytes, parcels: Iterable[Parcel], is_for_python_2: bool) -
 def _calling_first(function: str, arguments: list[str | bytes], pickled: bytes) -> bytes:
     """Return a pickle that calls a function of the worker's module before it loads its value."""
     protocol, rest = pickled[:2], pickled[2:]
-    pieces = [protocol, pickle.GLOBAL + f"{PARCELS}\n{function}\n".encode(), pickle.MARK]
+    pieces = [protocol, pickle.GLOBAL + f"{worker.NAME}\n{function}\n".encode(), pickle.MARK]
     for argument in arguments:
         instruction = pickle.BINUNICODE if isinstance(argument, str) else pickle.BINBYTES
         content = argument.encode() if isinstance(argument, str) else argument

@@ -17,22 +17,13 @@ import os
 import re
 import sys
 from contextlib import suppress
-from functools import lru_cache, partial
+from functools import lru_cache
 from pathlib import Path, PurePosixPath
 from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary, WeakValueDictionary
 
 from pymw_worker import outputs
-from pymw_worker.files import (
-    file_functions,
-    file_watch,
-    moved_paths,
-    output_limits,
-    path_strings,
-    placed_files,
-    redirection,
-    value_strings,
-)
+from pymw_worker.files import file_watch, redirection
 from pymw_worker.formats import bundle, container
 
 from pymw.errors import FunctionError
@@ -49,7 +40,7 @@ from pymw.files.file_names import (
     second_name,
     spellings,
 )
-from pymw.programs.bundles.older_workers import UNPACKED, calling_builtin, packed, worker_source
+from pymw.programs.bundles import worker_calls
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.own_modules.module_origin import is_own, top_of
 from pymw.tasks.options import Options
@@ -67,36 +58,6 @@ _LOOKS_FOR_FILES = re.compile(
     rb"|\bopen\b|read_text|read_bytes|expanduser|\bhome\b|\b(access|l?stat|getsize|get[amc]time)\b"
     rb"|abspath|realpath|cwd|\b(absolute|resolve|__file__|mkdtemp|mkstemp|subprocess|popen)\b"
 )
-# The worker's modules that travel with the function, by their names there; each after those that it imports.
-_MODULES = {
-    "file_watch": file_watch,
-    "path_strings": path_strings,
-    "placed_files": placed_files,
-    "file_functions": file_functions,
-    "output_limits": output_limits,
-    "places": redirection,
-    "value_strings": value_strings,
-    "moved_paths": moved_paths,
-}
-# Defines `wrap`. A worker of an earlier release lacks these modules or has others, and gets their sources.
-_SETUP = """
-import sys
-import pymw_worker
-for name, version in {versions!a}:
-    try:
-        __import__("pymw_worker." + name)
-    except ImportError:
-        pass
-    if getattr(getattr(pymw_worker, name, None), "VERSION", None) != version:
-        module = sys.modules["pymw_worker." + name] = type(sys)("pymw_worker." + name)
-        setattr(pymw_worker, name, module)
-        exec({sources}[name], module.__dict__)
-places = pymw_worker.places
-in_places = places.Places(*{layout!a})
-if sys.version_info[0] >= 3:
-    in_places.paths = pymw_worker.moved_paths.Paths(in_places, *{translation!a})
-wrap = in_places.load()
-"""
 # These open files with Python's functions, so tasks that use no other libraries keep the program's paths.
 _REDIRECTED_LIBRARIES = frozenset(["PIL", "matplotlib", "numpy", "pandas", "scipy"])
 # Standard modules that give paths to compiled code.
@@ -105,8 +66,8 @@ _AFTER_SOURCE = """
 
 def pymw_in_places(function):
     names = {{}}
-    exec({setup!a}, names)
-    return names["wrap"](function, __name__)
+    {load}
+    return names["value"](function, __name__)
 
 {entry} = pymw_in_places({entry})
 """
@@ -427,9 +388,7 @@ def _opens_files_unseen(code: CodeBundle) -> bool:
 
 
 def _wrapped(code: CodeBundle, layout: _Layout, translation: Translation) -> CodeBundle:
-    versions = [(name, module.VERSION) for name, module in _MODULES.items()]
-    sources = tuple((name, worker_source(f"pymw_worker.{name}")) for name in _MODULES)
-    setup = partial(_SETUP.format, versions=versions, layout=tuple(layout), translation=tuple(translation))
-    for_source = _AFTER_SOURCE.format(setup=setup(sources=ascii(dict(sources))), entry=code.entry)
-    for_pickle = calling_builtin("eval", f"exec({setup(sources=UNPACKED)!a}) or wrap", packed(sources))
-    return code.wrapped(for_source, for_pickle)
+    arguments = tuple(layout), tuple(translation)
+    load = worker_calls.in_source(redirection.load, *arguments, names="names")
+    for_source = _AFTER_SOURCE.format(load=load, entry=code.entry)
+    return code.wrapped(for_source, worker_calls.in_pickle(redirection.load, *arguments))

@@ -24,7 +24,7 @@ from pymw_worker.formats import arguments, bundle, container
 from pymw.errors import ArgumentError, FunctionError
 from pymw.files import data_files, spool
 from pymw.files.data_files import DataFiles, Files, LargeFile
-from pymw.programs.bundles import foreign_paths, older_workers, partials
+from pymw.programs.bundles import old_bundles, partials, python_2, reporting, worker_calls
 from pymw.programs.bundles.source_text import source_of
 from pymw.programs.changes import fingerprint
 from pymw.programs.graph import call_arguments
@@ -88,6 +88,8 @@ class CodeBundle:
         settings: The settings that count for its key.
         failure_note: For the exceptions of its tasks: what the program has registered, and they lack.
         sources: Where its modules were read; after `with_modules`, only those that this has read.
+        makes_calls: Whether its function takes a list of calls; see several_calls.making_calls.
+        may_report: Whether its code may call `report` or `checkpoint.every`.
     """
 
     entry: str
@@ -112,6 +114,8 @@ class CodeBundle:
     whole_function: bytes = field(default=b"", repr=False, compare=False)
     failure_note: str = field(default="", repr=False, compare=False)
     sources: Sources = field(default_factory=Sources, repr=False, compare=False)
+    makes_calls: bool = False
+    may_report: bool = False
 
     @property
     def shown_name(self) -> str:
@@ -190,7 +194,7 @@ class CodeBundle:
         if python is None:
             python = self._python_for_key()
         archive = container.read(data, bundle.KIND)
-        digests = {}
+        digests = {old_bundles.CALLS_MEMBER: old_bundles.CALLS_KEY} if self.makes_calls else {}
         for name, member in archive.members.items():
             if of_module and name.startswith(_MODULES) and name.endswith(".py"):
                 digests[name] = of_module(archive.read(name)).hex()
@@ -458,7 +462,7 @@ def pickled(
         raise _cannot_be_pickled(name_of(without_partials(function)), error) from error
 
     _find_modules(needed, program, sent_settings)
-    complete = partial(_for_older_workers, program=program, needed=needed, workers=workers)
+    complete = bytes if workers.is_private else worker_calls.pickle_with_foreign_paths
     packed = _pack_pickle(lean, needed, data_files.read(files), entry, python, complete)
 
     settings_in_key = values.that_matter(sent_settings.settings)
@@ -473,6 +477,7 @@ def pickled(
         settings=settings_in_key,
         for_settings=sent_settings.imports,
         failure_note=sent_settings.failure_note,
+        may_report=reporting.in_imports(program.imports) or reporting.in_sources(needed.shipped.values()),
     )
 
 
@@ -530,18 +535,6 @@ def _find_modules(needed: Modules, program: Program, settings: PackedSettings) -
         needed.find(settings.imports.get(package, ()))
 
 
-def _for_older_workers(data: bytes, program: Program, needed: Modules, workers: Workers) -> bytes:
-    """Return a function's pickle with the parts of the worker that earlier releases lack."""
-    imported = [statement.module for statement in program.imports]
-    if older_workers.pickle_needs_more(imported) or older_workers.source_needs_more(needed.shipped.values()):
-        data = older_workers.with_pickle(data)
-    if workers.restarts_pool:
-        data = older_workers.with_pool_state(data)
-    if not workers.is_private:
-        data = foreign_paths.with_pickle(older_workers.with_state(data))
-    return data
-
-
 def from_source(
     function: Callable[..., Any],
     dep_funcs: Iterable[Callable[..., Any]] = (),
@@ -569,12 +562,11 @@ def from_source(
     needed.need(sorted(binding.modules))
     identity = fingerprint.of_parts([(_CODING + source).encode()])
     versions = python or _versions_for(source, needed)
-    data = (_CODING + older_workers.adapted(source, versions)).encode()
-    if older_workers.source_needs_more([data, *needed.shipped.values()]):
-        data = older_workers.with_source(data)
-    data = foreign_paths.with_source(data)
+    data = (_CODING + python_2.adapted(source, versions)).encode()
+    may_report = reporting.in_sources([data, *needed.shipped.values()])
+    data = worker_calls.source_with_foreign_paths(data)
     packed = _pack(needed, data_files.read(files), binding.entry, bundle.SOURCE, versions, data)
-    return replace(packed, identity=identity, asked=python)
+    return replace(packed, identity=identity, asked=python, may_report=may_report)
 
 
 def _pack(

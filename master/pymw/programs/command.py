@@ -34,11 +34,9 @@ from pymw.errors import FunctionError, LoadError
 from pymw.files import data_files
 from pymw.files.data_files import DataFiles
 from pymw.files.file_names import name_inside
-from pymw.programs.bundles import older_workers
 from pymw.programs.changes import fingerprint
 from pymw.programs.code_bundle import CodeBundle
 
-_MODULE = "pymw_command"  # the name of the worker's module in a bundle
 _FILES_KEYWORD = "pymw_files"  # the argument in which a call has its files
 _PYTHON = "3.6-"
 _PLAIN_TYPES = (type(None), bool, int, float, str)
@@ -267,17 +265,14 @@ class Command:
         entry = re.sub(r"\W", "_", self.__name__, flags=re.ASCII)
         if not entry.isidentifier() or keyword.iskeyword(entry):
             entry = f"run_{entry}"
-        source = f"import {_MODULE}\n\n{entry} = {_MODULE}.Command{tuple(definition)!a}\n"
+        statement = "from pymw_worker.wrappers import command as pymw_command"
+        source = f"{statement}\n\n{entry} = pymw_command.Command{tuple(definition)!a}\n"
         try:
             data = bundle.pack(
                 bundle.SOURCE,
                 entry,
                 _PYTHON,
                 source.encode(),
-                modules={
-                    f"{_MODULE}.py": older_workers.worker_source("pymw_worker.command").encode(),
-                    f"{older_workers.PARCELS}.py": older_workers.parcels_source(),
-                },
                 files=files.contents,
                 file_facts=files.facts,
             )

@@ -3,7 +3,7 @@
 These keys cover only those settings and assignments to modules that the release had found in the program. Its
 stored bundle says which they were, and the key is made again from the values that they have now.
 
-The key of a map with a `chunksize` also covers a module of PyMW's own, which any release may change.
+The key of a map with a `chunksize` also covers a module of PyMW's own, which differs among the releases 1.x.
 """
 
 from __future__ import annotations
@@ -23,13 +23,13 @@ from pymw_worker.formats import bundle, container
 from pymw_worker.task_process.library_settings.place import Place
 
 from pymw.programs import syntax
+from pymw.programs.bundles.old_bundles import CALLS_MEMBER
 from pymw.programs.changes import fingerprint
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.graph.variables import CALLED
 from pymw.programs.pickles.pickled_call import PickledCall
 from pymw.programs.settings import program_text, statements, values
 
-_CALLS = f"{bundle.MODULES}pymw_calls.py"
 _KEPT_HERE = re.compile("key|token|secret|passw|credential|state|seed|cache", re.IGNORECASE)
 
 
@@ -37,31 +37,31 @@ def candidates(code: CodeBundle, stored: bytes | None) -> Iterator[bytes]:
     """Yield the keys that a function would have had with a stored bundle; None if the run has not kept it."""
     yield code.key
     with contextlib.suppress(Exception):  # the program lacks something that it had
-        if stored is None or _has_same_files(stored, code.data):
+        if stored is None or _has_same_files(stored, code):
             identity = code.identity if code.program is None else _identity(code, stored)
             yield code.key_of(stored or code.data, identity)
 
 
 def calls_module(data: bytes) -> bytes | None:
-    """Return the module by which a bundle makes several calls in a task; None if it makes only one."""
+    """Return the module by which a bundle of PyMW 1.x makes several calls in a task; None if it has none."""
     box = container.read(data, bundle.KIND)
-    return bytes(box.read(_CALLS)) if _CALLS in box.members else None
+    return bytes(box.read(CALLS_MEMBER)) if CALLS_MEMBER in box.members else None
 
 
 def with_calls_module(code: CodeBundle, source: bytes) -> bytes:
     """Return the key that a release with another version of that module has given the same function."""
-    return code.changed({_CALLS: source}).key
+    return code.changed({CALLS_MEMBER: source}).key
 
 
-def _has_same_files(stored: bytes, now: bytes) -> bool:
+def _has_same_files(stored: bytes, now: CodeBundle) -> bool:
     """Return whether a bundle has the same data files as a stored one, and all of its modules."""
-    boxes = [container.read(data, bundle.KIND) for data in (stored, now)]
+    boxes = [container.read(data, bundle.KIND) for data in (stored, now.data)]
     files = [
         {member.digest for name, member in box.members.items() if name.startswith(bundle.FILES)}
         for box in boxes
     ]
     modules = [name for name in boxes[0].members if name.startswith(bundle.MODULES) and "/pymw_" not in name]
-    if len({_CALLS in box.members for box in boxes}) > 1:  # only one makes several calls
+    if (CALLS_MEMBER in boxes[0].members) != now.makes_calls:  # only one makes several calls
         return False
     return files[0] == files[1] and all(
         len({fingerprint.of_module(box.read(name)) for box in boxes}) == 1 for name in modules

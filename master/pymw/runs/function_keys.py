@@ -119,14 +119,13 @@ class FunctionKeys:
 
     def _with_other_calls_module(self, bundle: CodeBundle, context: bytes) -> bytes | None:
         """Return the key under which another release has stored the chunks of this function, if one has."""
-        own = earlier_keys.calls_module(bundle.data)
-        if own is None:
+        if not bundle.makes_calls:
             return None
         if bundle.entry not in self._calls_modules:
             stored = self._store.bundles_up_to(self._last_of_earlier_programs, bundle.entry)
             sources = map(earlier_keys.calls_module, stored)
             self._calls_modules[bundle.entry] = set(filter(None, sources))
-        for source in self._calls_modules[bundle.entry] - {own}:
+        for source in self._calls_modules[bundle.entry]:
             key = earlier_keys.with_calls_module(bundle, source)
             if context:
                 key = fingerprint.of_parts([key, context])

@@ -16,7 +16,6 @@ import pymw
 import pytest
 from pymw.errors import ArgumentError, RunError, ValueLost
 from pymw.interfaces.base import Task
-from pymw.programs.bundles import several_calls
 from pymw.runs import store
 from pymw.tasks import ending
 from pymw.tasks.ending import Ending
@@ -34,17 +33,6 @@ def _forget() -> None:
     calls.clear()
     fails.clear()
     holding.clear()
-
-
-def test_chunks_keep_their_values_when_a_release_changes_how_it_makes_their_calls(
-    master: MakeMaster, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    source = several_calls.worker_source("pymw_worker.calls")
-    for release in range(3):
-        monkeypatch.setattr(several_calls, "worker_source", lambda _, n=release: f"{source}\nRELEASE = {n}\n")
-        with master(Threads()) as each:
-            assert list(each.map(square, range(6), chunksize=3)) == [x * x for x in range(6)]
-    assert sorted(calls) == list(range(6))
 
 
 @pytest.mark.usual

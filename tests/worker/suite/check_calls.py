@@ -1,18 +1,16 @@
 """A job of several calls: each has its own end and its own checkpoint, and none is made again in vain."""
 
-import os
 import pickle
 import unittest
 
-import pymw_worker
 import running
 from pymw_worker import names, text
 from pymw_worker.formats import bundle, journal, outcome
 from pymw_worker.system import durable
 from pymw_worker.task_api import progress_file
 
-SOURCE = os.path.join(os.path.dirname(os.path.abspath(pymw_worker.__file__)), "wrappers", "calls.py")
-HEAD = "import os, pymw_calls, pymw_worker\nfrom pymw_worker import checkpoint\n"
+HEAD = "import os, pymw_worker\n"
+HEAD += "from pymw_worker.wrappers import calls as pymw_calls\nfrom pymw_worker import checkpoint\n"
 NOTE = (
     "def note(word):\n"
     "    stream = open('../notes', 'a')\n"
@@ -25,10 +23,7 @@ NOTE = (
 
 def bundle_of(source):
     """Return a code bundle whose source defines `task`."""
-    stream = open(SOURCE, "rb")
-    modules = {"pymw_calls.py": stream.read()}
-    stream.close()
-    return bundle.pack(bundle.SOURCE, "task", "2.5-", text.to_bytes(HEAD + NOTE + source), modules)
+    return bundle.pack(bundle.SOURCE, "task", "2.5-", text.to_bytes(HEAD + NOTE + source))
 
 
 class Calls(running.TaskCase):
@@ -69,7 +64,7 @@ class Calls(running.TaskCase):
             self.assertEqual(pickle.loads(outcome.read(self.path(names.OUTCOME)).value_bytes), value)
         running.finish(self.start_bundle(code, pickle.dumps(((0,), {}), 2)))
         self.assertEqual(outcome.read(self.path(names.OUTCOME)).type, "ZeroDivisionError")
-        self.assertFalse("pymw_calls" in self.traceback(), self.traceback())
+        self.assertFalse("calls.py" in self.traceback(), self.traceback())
 
     def test_the_log_names_a_call_whose_value_cannot_be_pickled(self):
         code = bundle_of("def one(x):\n    return x or (lambda: 0)\ntask = pymw_calls.OneOrSeveral(one)\n")

@@ -1,8 +1,6 @@
 """Replaces Python's functions for files while a task runs.
 
 Ours ask redirection.py where the task has a file, call the original, and show file_watch.py what happened.
-
-The master sends this file with the function, so that app versions of any age can run it.
 """
 
 import errno
@@ -10,13 +8,8 @@ import os
 import posixpath
 import sys
 
-from pymw_worker import file_watch
-from pymw_worker.path_strings import comparable, in_type_of
-
-# Workers of any age tell our calls of functions for files from the task's by this name of their module.
-__name__ = "pymw_worker.places"
-
-VERSION = 3  # a worker that has another one uses the file that comes with the function
+from pymw_worker.files import file_watch
+from pymw_worker.files.path_strings import comparable, in_type_of
 
 _LISTING = ("listdir", "scandir")
 _OPENING = ("open", "_builtin_open", "bltn_open", "_dlopen", "connect")

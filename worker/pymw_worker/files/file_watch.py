@@ -8,8 +8,6 @@ file_functions.py shows it each call of Python's functions for files. What compi
 by comparing the task's folder before and after the call. The report consists of findings, which
 pymw/files/returning/file_report.py reads. A path in it is a name in the task's folder, or begins with
 "~/", "../" or the root.
-
-The master sends this file with the function, so that app versions of any age can run it.
 """
 
 import errno
@@ -22,9 +20,6 @@ import sys
 
 from pymw_worker import names, text
 
-__name__ = "pymw_worker.file_watch"  # its name in workers of any age
-
-VERSION = 7  # a worker that has another one uses the file that comes with the function
 MISSED = "pymw: not in the task's folder: "  # begins a line with a path that the task has not found
 MISMATCH = "pymw: the value has a path of this computer\n"  # a whole line
 LINE = "pymw: file: "  # begins a line with one of the following kinds, a number and a path
@@ -62,8 +57,13 @@ _USES.update({"listdir": _LIST, "scandir": _LIST, "remove": _REMOVE, "unlink": _
 _HELPERS = ("os", "genericpath", "posixpath", "ntpath", "pathlib", "glob", "codecs", "configparser", "gzip")
 _RENAMING = "pymw_worker.system.durable"  # it passes on the renames of parcels.py
 _LINK = (0, "link")  # the state of each symbolic link
-_PLACES = "pymw_worker.places"
-_OF_WORKER = ("pymw_parcels", "pymw_worker.outputs", "pymw_worker.task_process.held_outputs")
+# These call the functions for files on behalf of PyMW, except for the wrapper that takes the task's place.
+_REDIRECTING = (
+    "pymw_worker.files.redirection",
+    "pymw_worker.files.file_functions",
+    "pymw_worker.files.placed_files",
+)
+_OF_WORKER = ("pymw_worker.files.parcels", "pymw_worker.outputs", "pymw_worker.task_process.held_outputs")
 _GLOBBING = ("glob", "rglob", "_select_from")  # functions of pathlib
 _RESOLVING = ("resolve", "realpath")  # they test each part of a path, and tell their caller nothing
 _TESTING = ("exists", "isfile", "isdir", "is_file", "is_dir")  # they call os.stat, but don't tell the size
@@ -91,7 +91,7 @@ def tell(lines):
     if findings is not None:
         findings.of_files(lines)
         return
-    try:  # an older worker has only this way
+    try:  # a process that the task has started lacks that module
         for line in lines:
             os.write(2, text.to_bytes(line))
     except EnvironmentError:
@@ -486,7 +486,7 @@ def _mode_of_flags(flags):
 def _callers():
     """Yield the module and the function of each frame that has led to this call, the last one first."""
     frame = sys._getframe(1)
-    while frame is not None and frame.f_globals.get("__name__") in (__name__, _PLACES):
+    while frame is not None and frame.f_globals.get("__name__") in (__name__,) + _REDIRECTING:
         frame = frame.f_back
     while frame is not None:
         yield str(frame.f_globals.get("__name__")), frame.f_code.co_name
@@ -504,7 +504,7 @@ def _asker():
 def _is_from_worker():
     """Return whether the present call only serves to put the task's files in place, or to find them."""
     module, function = _asker()
-    return module in _OF_WORKER or (module == _PLACES and function != "call")
+    return module in _OF_WORKER or (module in _REDIRECTING and function != "call")
 
 
 def _is_from_import():

@@ -9,7 +9,7 @@ lacks these paths, variables and arguments get the paths in the task's folder in
 That folder's path means nothing to the program, and differs between the results of a quorum. It is replaced
 in the call's value and in its text files, however the call has come by it.
 
-The master sends this file with the function, so that app versions of any age can run it. It needs Python 3.
+This module needs Python 3.
 """
 
 import os
@@ -17,10 +17,8 @@ import posixpath
 import re
 import sys
 
-from pymw_worker import file_watch, value_strings
-from pymw_worker.file_watch import below, is_absolute, slashed
-
-VERSION = 3  # a worker that has another one uses the file that comes with the function
+from pymw_worker.files import file_watch, value_strings
+from pymw_worker.files.file_watch import below, is_absolute, slashed
 
 _CHUNK = 1 << 20  # bytes
 _MAX_SUSPECTS = 100

@@ -1,14 +1,11 @@
-"""Keeps a task from failing because of output files that its program has not asked for.
-
-The master sends this file with the function, so that app versions of any age can run it.
-"""
+"""Keeps a task from failing because of output files that its program has not asked for."""
 
 import os
 
-from pymw_worker import file_watch, text
+from pymw_worker import text
+from pymw_worker.files import file_watch
 
-VERSION = 1  # a worker that has another one uses the file that comes with the function
-_MAX_LIST = 1000 * 1000  # bytes of the list of the files that are sent back; the oldest workers allow 1 MiB
+_MAX_LIST = 1000 * 1000  # bytes of the list of the files that are sent back; well below manifest.py's limit
 _ENTRY = 100  # bytes of a file in that list, besides its name
 
 

@@ -2,8 +2,6 @@
 
 The pickle of a job's arguments first calls `receive` with all its parcels. The pickle of each call then calls
 `put` with the keys of its own. docs/contributors/formats.md describes a parcel.
-
-The master sends this file with the function, as pymw_parcels.py, so that app versions of any age can run it.
 """
 
 import binascii
@@ -11,9 +9,12 @@ import os
 import stat
 import sys
 
-from pymw_worker import container, durable, errors, names, text
+from pymw_worker import errors, names, text
+from pymw_worker.formats import container
+from pymw_worker.system import durable
 
-KIND = "bundle"  # older workers allow a long list of members only for this kind of container
+NAME = "pymw_parcels"  # of this module in those pickles, which runs save; old_paths.py leads it here
+KIND = "bundle"  # this kind of container may have a long list of members
 LIST = "list"  # the member that names the files; the others have their numbers as names
 # Parcels that are separate files of a job are in this folder, which never counts as a task's output.
 FOLDER = "__pycache__"
@@ -115,7 +116,7 @@ def _write(parcel, member, path, is_executable, seconds):
     if is_executable:
         os.chmod(temporary, os.stat(temporary).st_mode | stat.S_IXUSR)
     os.utime(temporary, (seconds, seconds))
-    getattr(durable, "rename", os.rename)(temporary, path)  # older workers lack it
+    durable.rename(temporary, path)
 
 
 def _read_beside(folder, name, digest):

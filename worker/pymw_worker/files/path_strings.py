@@ -1,15 +1,10 @@
-"""Gives paths the forms in which they can be compared and joined, under every Python.
-
-The master sends this file with the function, so that app versions of any age can run it.
-"""
+"""Gives paths the forms in which they can be compared and joined, under every Python."""
 
 import os
 import posixpath
 
 from pymw_worker import text
-from pymw_worker.file_watch import slashed
-
-VERSION = 2  # a worker that has another one uses the file that comes with the function
+from pymw_worker.files.file_watch import slashed
 
 
 def comparable(path):

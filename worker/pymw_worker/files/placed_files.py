@@ -1,16 +1,9 @@
-"""Gives a task's files their further paths: those that its program uses, and those in its home folder.
-
-The master sends this file with the function, so that app versions of any age can run it.
-"""
+"""Gives a task's files their further paths: those that its program uses, and those in its home folder."""
 
 import os
 
-from pymw_worker.path_strings import current_folder
+from pymw_worker.files.path_strings import current_folder
 
-# Workers of any age tell our calls of functions for files from the task's by this name of their module.
-__name__ = "pymw_worker.places"
-
-VERSION = 1  # a worker that has another one uses the file that comes with the function
 _MAX_COPIED = 250 * 1000 * 1000  # bytes in the task's home; they count towards its limit of disk space
 
 

@@ -10,31 +10,42 @@ Files from the user's home folder are also at the same place in the task's home,
 This module decides where a path leads, and surrounds each call. placed_files.py creates the paths in the
 task's folder and home, file_functions.py replaces Python's functions, and output_limits.py removes the
 outputs that cannot be sent.
-
-The master sends this file with the function, so that app versions of any age can run it.
 """
 
 import os
 import posixpath
 import sys
 
-from pymw_worker import file_watch, names, text
-from pymw_worker.file_functions import Replacements, active
-from pymw_worker.file_watch import below, is_absolute, slashed
-from pymw_worker.output_limits import remove_unsendable
-from pymw_worker.path_strings import comparable, current_folder, joinable, read_again
-from pymw_worker.placed_files import Home, PlacedFiles, quietly, state_of
-
-__name__ = "pymw_worker.places"  # its name in workers of any age, by which other modules look for it
-
-VERSION = 9  # a worker that has another one uses the file that comes with the function
+from pymw_worker import names, text
+from pymw_worker.files import file_watch
+from pymw_worker.files.file_functions import Replacements, active
+from pymw_worker.files.file_watch import below, is_absolute, slashed
+from pymw_worker.files.output_limits import remove_unsendable
+from pymw_worker.files.path_strings import comparable, current_folder, joinable, read_again
+from pymw_worker.files.placed_files import Home, PlacedFiles, quietly, state_of
 
 _OUTSIDE = ("pymw_parent", "pymw_program")  # the names of folders outside of the program's current one
+_CALLS = "pymw_worker.wrappers.calls"
 
 # The folders that libraries use if these variables are not set, as on most laptops.
 _IN_HOME = {"XDG_CACHE_HOME": ".cache", "XDG_CONFIG_HOME": ".config", "XDG_DATA_HOME": ".local/share"}
 
 _loaded = []  # the Places of the task, also before and after its call
+
+
+def load(layout, translation):
+    """Put the files in place for loading a function, and return `Places.wrap`. Bundles call this.
+
+    Args:
+        layout: The arguments of Places.
+        translation: Those of moved_paths.Paths, after the first.
+    """
+    places = Places(*layout)
+    if text.PYTHON_3:
+        from pymw_worker.files import moved_paths
+
+        places.paths = moved_paths.Paths(places, *translation)
+    return places.load()
 
 
 def is_about_program(message):
@@ -122,7 +133,7 @@ class Places(object):
     def wrap(self, function, module=None):
         """Return a function that calls this one with the files in place, and takes its name in `module`."""
         called = function
-        if self.paths and type(function).__module__ == "pymw_calls":  # its calls' arguments are still pickles
+        if self.paths and type(function).__module__ == _CALLS:  # its calls' arguments are still pickles
             function.function = self.paths.around(function.function)
         elif self.paths:
             called = self.paths.around(function)
@@ -147,8 +158,7 @@ class Places(object):
 
         call.__name__ = call.__qualname__ = str(getattr(function, "__name__", "call"))
         call.__module__ = module
-        # The wasi runtime suspends a task only between plain functions.
-        return call if (module or sys.platform == "wasi") else _Standing(call, function)
+        return call
 
     def folder(self):
         """Return the task's folder; "" if it is the program's own, or if the function has called itself."""
@@ -156,7 +166,7 @@ class Places(object):
 
     def _end_call(self):
         """Leave now, or after the program's exit handlers, which may still write files."""
-        program_end = sys.modules.get("pymw_worker.task_process.program_end")  # older workers lack it
+        program_end = sys.modules.get("pymw_worker.task_process.program_end")  # only workers import it
         if self._depth == 1 and program_end and program_end.surround(self._activate, self._end_last_call):
             self._is_ending = True
             if self._folder:
@@ -334,17 +344,6 @@ class Places(object):
         if self._room is not None:
             remove_unsendable(self._folder, changes, self._outputs, self._room)
         self.watch.report(changes, [short for short, _ in self._links], more)
-
-
-class _Standing(object):
-    """Stands for a function whose globals older workers put into __main__, for multiprocessing."""
-
-    def __init__(self, call, function):
-        self._call, self.__name__ = call, call.__name__
-        self.__globals__ = getattr(function, "__globals__", {})
-
-    def __call__(*args, **kwargs):  # the function may have an argument `self`
-        return args[0]._call(*args[1:], **kwargs)
 
 
 def _surroundings(program_folder, is_worker):

@@ -1,15 +1,10 @@
-"""Searches and replaces the strings and paths inside any value, by pickling it. It needs Python 3.
-
-The master sends this file with the function, so that app versions of any age can run it.
-"""
+"""Searches and replaces the strings and paths inside any value, by pickling it. It needs Python 3."""
 
 import pickle
 import sys
 import types
 
 from pymw_worker import text
-
-VERSION = 1  # a worker that has another one uses the file that comes with the function
 
 _CODE = (type, types.FunctionType, types.ModuleType)
 _LONG = 1000  # elements of a container that is searched before it is walked through, which is slower

@@ -6,15 +6,10 @@
 
 An instance's entry belongs to the library only if the library has put it there. A class with its own methods
 for pickling has decided what belongs to its instances, and is left alone.
-
-The master sends this file to workers that have another VERSION of it, or none. So it may use only what all
-workers have.
 """
 
 import types
 import weakref
-
-VERSION = 1
 
 # By package, the classes whose pickles have none of their instances' attributes, or only the library's.
 _FORGETFUL = {

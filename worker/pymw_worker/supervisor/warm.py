@@ -22,7 +22,7 @@ if sys.platform.startswith("linux"):
 
 OLDEST = (3, 8)  # the oldest Python whose tasks are forks
 _TIMEOUT = 120.0  # seconds for a warm process's imports
-_CALLS = "pymw_calls.py"  # only the bundles of jobs with several calls have it
+
 _READ_AT_START = ("PYTHONPATH", names.LAYERS_VARIABLE)  # these decide what a process can import
 _GO = "g".encode("ascii")
 
@@ -277,7 +277,7 @@ def _code_of(code):
     """
     if code.form != bundle.PICKLE:
         return code.digest
-    modules = [(path, member.digest) for path, member in code.modules().items() if path != _CALLS]
+    modules = [(path, member.digest) for path, member in code.modules().items()]
     return code.entry, sorted(modules), code.has_files()
 
 

@@ -3,25 +3,21 @@
 A *blob* is the contents of one large array, string or pickle. The job's data files bring the blobs into the
 task's folder (docs/contributors/formats.md). These files come from the server unsigned, but the signed
 pickles have each blob's hash.
-
-The master sends this file to workers that have another VERSION of it, or none. So it may use only what all
-workers have.
 """
 
 import os
 import sys
 
-from pymw_worker import container, errors
+from pymw_worker import errors
+from pymw_worker.formats import container
 from pymw_worker.task_process import program_state
 
-VERSION = 2
-
-KIND = "bundle"  # older workers allow a long list of members only for this kind of container
+KIND = "bundle"  # this kind of container may have a long list of members
 FOLDER = "__pycache__"  # it never counts as a task's output
 PREFIX = "pymw_data_"  # of the files' names
 BYTES, BYTEARRAY, TEXT = "bytes", "bytearray", "text"  # the types that a blob is loaded as
 
-# By these words, an embedded project of any release has the computer download its files again.
+# By these words, an embedded project has the computer download its files again.
 _DAMAGED = "a data file is not the one that the code bundle names"
 _ALWAYS_KEPT = 1 << 24  # bytes; a larger blob stays in memory only if it is read a second time
 

@@ -8,9 +8,6 @@
 Holding a generator is harmless, and so is reading a shared array or using a cache. Only the task can tell
 whether more has happened. The master chooses what to check (pymw/programs/graph/task_checks.py). The task
 reports each finding once, as a line for findings.py, which the master turns into a warning.
-
-The master sends this file to workers that have another VERSION of it, or none. So it may use only what all
-workers have.
 """
 
 import binascii
@@ -21,8 +18,6 @@ import sys
 import time
 import types
 import weakref
-
-VERSION = 6
 
 REPORT = "pymw: the task differs from its program: "  # followed by a finding, a space and a name
 # The findings:
@@ -471,7 +466,7 @@ def report(finding, name):
     if findings is not None:
         findings.of_process([line])
         return
-    try:  # an older worker has only this way
+    try:  # a process that the task has started lacks that module
         os.write(2, line.encode("utf-8", "backslashreplace"))
     except EnvironmentError:
         pass

@@ -2,7 +2,7 @@
 
 Only a mark in the stream shows where a call's output ends, because compiled code and child processes print,
 too. supervisor/recorder.py takes the marks out, and makes each call's record. The copies of wrappers/calls.py
-in bundles import this module, so its path and its methods are a format.
+in stored bundles of PyMW 1.x import this module, so its path and the methods of Marks are a format.
 """
 
 import binascii
@@ -22,8 +22,6 @@ FIRST = "f"  # the position of the process's first call, and the number of the j
 TRACE = "t"  # a piece of the running call's traceback, in base64; only in stderr
 END = "e"  # the call's position, and its microseconds on the clock and of the processor
 LONGEST = 512  # bytes of a mark: POSIX lets no other process write into the middle of that many
-
-MARK = "pymw %s ends call %s"  # of PyMW 1.8.0, with a token and the call's position; a line break follows
 
 _TRACE_PIECE = 360  # bytes
 _STDOUT, _STDERR = 1, 2
@@ -76,32 +74,6 @@ class Marks(object):
             write(_STDOUT, for_both)
             write(_STDERR, for_both)
         except EnvironmentError:
-            return False
-        return True
-
-
-class CallEnds(object):
-    """The marks in the submits of a program with PyMW 1.8.0, which divides their output itself."""
-
-    def __init__(self, slot, token):
-        self._token = token
-        self._fitness = _Fitness(slot)
-        self._c_libraries = leaving.c_libraries()
-
-    def begin(self):
-        """Take note that a call begins."""
-        self._fitness.begin()
-
-    def end(self, position):
-        """Mark the end of a call, and return True; return False if the job must stop instead."""
-        if not self._fitness.holds():
-            return False
-        _flush(self._c_libraries)
-        line = (MARK % (self._token, position) + "\n").encode("ascii")
-        try:
-            write(_STDOUT, line)
-            write(_STDERR, line)
-        except EnvironmentError:  # the call has closed a stream
             return False
         return True
 

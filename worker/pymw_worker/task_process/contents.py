@@ -8,9 +8,6 @@
 Containers and the attributes of the program's objects are compared by identity. The objects of libraries,
 such as arrays, are compared by a checksum of their pickle. The attributes that such a pickle omits, as after
 `TABLE.scale = 1000`, are compared by identity too.
-
-The master sends this file to workers that have another VERSION of it, or none. So it may use only what all
-workers have.
 """
 
 import binascii
@@ -23,8 +20,6 @@ import sys
 import types
 
 from pymw_worker.pickling import added_attributes
-
-VERSION = 5
 
 # The kinds of change:
 FILLED = "filled"  # a cache has got a value

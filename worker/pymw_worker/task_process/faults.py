@@ -11,7 +11,7 @@ import re
 import stat
 import sys
 
-from pymw_worker import names, text
+from pymw_worker import names, old_paths, text
 from pymw_worker.boinc import init_data
 from pymw_worker.errors import NoCard, Unloadable
 from pymw_worker.system import durable
@@ -178,7 +178,7 @@ def _refusal_of_file(number, path, slot):
 
 def _is_about_program(message):
     """Return whether a text has a path of the program's computer, which no volunteer has."""
-    places = sys.modules.get("pymw_worker.places")
+    places = old_paths.loaded("pymw_worker.files.redirection")
     return hasattr(places, "is_about_program") and places.is_about_program(message)
 
 

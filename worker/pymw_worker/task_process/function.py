@@ -14,6 +14,7 @@ from pymw_worker.task_process import in_wasi, leaving, left_files, lookups, shar
 from pymw_worker.task_process.loading import Loader
 
 _loaders = []  # that of the task's program
+_folders = []  # the task's folder, which has the program's modules
 _functions = {}  # the one that this process has loaded, by the digest of its bundle
 
 
@@ -40,6 +41,7 @@ def load(bundle_path, arguments_path, folder, preloaded=()):
 
         large_files.check(code, folder)
     sys.path.insert(1, folder)
+    _folders[:] = [folder]
     if wish:
         shared_disk.enter(wish, code)
     in_wasi.look_again()
@@ -56,6 +58,11 @@ def load(bundle_path, arguments_path, folder, preloaded=()):
     args, kwargs = load_call(task_arguments.pickle)
     left_files.accept()
     return function, args, kwargs
+
+
+def task_folder():
+    """Return the folder that `load` has filled, wherever the task has gone since."""
+    return _folders[0] if _folders else os.getcwd()
 
 
 def load_next(bundle_path, arguments_path, folder):

@@ -17,6 +17,8 @@ from pymw_worker.formats import missing_list
 _MAX_NOTED = 1000  # in one process
 # Python's own modules try these: those of other systems, and Jython's.
 _OF_PYTHON = frozenset(getattr(sys, "stdlib_module_names", ())) | frozenset(["org"])
+# They stand between a task and its functions for files. The last is their name in stored bundles of PyMW 1.x.
+_REDIRECTING = ("pymw_worker.files.redirection", "pymw_worker.files.file_functions", "pymw_worker.places")
 _STARTERS = ("asyncio", "os", "subprocess")  # they start programs for their callers
 _IMPORT_SYSTEM = "<frozen importlib._bootstrap"
 # The exit statuses of a program that lacks a library: on Unix, and for a DLL or one of its functions.
@@ -113,7 +115,7 @@ def _note_started(program):
     while frame is not None:
         module = str(frame.f_globals.get("__name__"))
         package = module.partition(".")[0]
-        if module not in (__name__, "pymw_worker.places") and package not in _STARTERS:
+        if module != __name__ and module not in _REDIRECTING and package not in _STARTERS:
             callers.append((package, frame.f_code.co_filename))
         frame = frame.f_back
     package, file = (callers + [("", "")])[0]

@@ -4,15 +4,10 @@
 
 Objects that refer to each other wait for the garbage collector. That counts objects and not bytes, so it lets
 gigabytes of such copies pile up. A full collection is slow, though, so only old copies with cycles get one.
-
-The master sends this file to workers that have another VERSION of it, or none. So it may use only what all
-workers have.
 """
 
 import gc
 import sys
-
-VERSION = 1
 
 MOST_BYTES = 8 << 20  # of the used copies of one group
 _TRIALS = 2  # of finding cycles; a library may keep the first copy that it has seen

@@ -6,9 +6,6 @@
 A multiprocessing.Pool has a few processes for all its calls. Workers start many, and each serves only one
 function. No process can tell whether that matters, so each reports what it starts with and what its calls
 change. The master compares the reports (pymw/dispatching/pool_findings.py).
-
-The master sends this file to workers that have another VERSION of it, or none. So it may use only what all
-workers have.
 """
 
 import binascii
@@ -19,8 +16,6 @@ import sys
 import time
 
 from pymw_worker.task_process import call_checks, task_changes
-
-VERSION = 3
 
 # The findings. The first three are followed by a token that is unique to the process, and then by:
 START = "pool-start"  # the variables that its calls may read
@@ -82,7 +77,7 @@ class PoolProcess(object):
     def _initialize(self, initialize):
         before = _generators()
         initialize()
-        left_files = sys.modules.get("pymw_worker.task_process.left_files")  # older workers lack it
+        left_files = sys.modules.get("pymw_worker.task_process.left_files")  # only workers import it
         if left_files is not None:
             left_files.accept()
         if self._state.changes is not None:

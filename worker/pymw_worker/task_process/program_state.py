@@ -17,9 +17,6 @@ arguments too, refer to named functions and classes by their names. A group is l
 A variable is (module_name, path, name). The path leads from the module to the class, function or cell that
 has the variable, as `_find_owner` follows it; it is () for a global. A module is sent *by value* if a worker
 cannot import it, as __main__. The program's other modules are imported, and then get the program's values.
-
-The master sends this file to workers that have another VERSION of it, or none. So it may use only what all
-workers have.
 """
 
 import functools
@@ -29,7 +26,7 @@ import sys
 import types
 import weakref
 
-from pymw_worker import errors, text
+from pymw_worker import errors, old_paths, text
 from pymw_worker.task_process import call_checks, library_settings, task_changes
 
 try:
@@ -37,7 +34,6 @@ try:
 except ImportError:
     from thread import _local  # novm
 
-VERSION = 8
 CALLED = ("", (), "")  # stands for the function among the variables
 _IMMUTABLE_TYPE = 1 << 8  # Py_TPFLAGS_IMMUTABLETYPE, since Python 3.10
 _HEAP_TYPE = 1 << 9  # Py_TPFLAGS_HEAPTYPE
@@ -129,7 +125,6 @@ class State(object):
         self._function = None
         self._is_new = True
         self._name_definitions()
-        self.__globals__ = self.homes.get("__main__", {})  # for older workers
         self.enter()
 
     def _name_definitions(self):
@@ -137,8 +132,6 @@ class State(object):
         for (module_name, name), definition in self.named.items():
             if "." not in name and module_name in self.homes:
                 self.homes[module_name][name] = definition
-                if "pymw_worker.task_process.loading" not in sys.modules:
-                    _define(module_name, name, definition)
 
     def enter(self):
         """Put the variables in place that this process does not have, or has of another state."""
@@ -262,7 +255,7 @@ class State(object):
 
     def assign(self, variables, values):
         """Give variables their values."""
-        moved_paths = sys.modules.get("pymw_worker.moved_paths")  # only a function with files has it
+        moved_paths = old_paths.loaded("pymw_worker.files.moved_paths")  # only a function with files has it
         if hasattr(moved_paths, "in_variables"):
             values = moved_paths.in_variables(values)
         for variable, value in zip(variables, values):
@@ -483,18 +476,6 @@ def _import_or_none(name):
         return _module(name)
     except Exception:  # the task gets this exception if it uses the module
         return None
-
-
-def _define(module_name, name, definition):
-    """Let the pickles of arguments find a class in the first release's worker, which has no Loader."""
-    parts = module_name.split(".")
-    for depth in range(len(parts)):
-        module = ".".join(parts[: depth + 1])
-        try:
-            _module(module)
-        except Exception:  # it imports PyMW
-            sys.modules[module] = types.ModuleType(module)
-    setattr(sys.modules[module_name], name, definition)
 
 
 def _show(name, variables):

@@ -10,7 +10,7 @@ import sys
 import time
 import types
 
-from pymw_worker import names, text
+from pymw_worker import names, old_paths, text
 from pymw_worker.errors import FormatError, Unloadable, Unreturnable
 from pymw_worker.formats import arguments, outcome
 from pymw_worker.system import durable
@@ -23,6 +23,7 @@ _LOADING_NEEDS_NETWORK = "the function or its arguments cannot be loaded without
 # What nearly every task needs.
 _COMMON = (
     "pymw_worker.task_process.function",
+    "pymw_worker.task_process.foreign_paths",
     "pymw_worker.pickling.values",
     "pymw_worker.checkpoint",
     "hashlib",
@@ -164,7 +165,7 @@ def _run(load, bundle_path, arguments_path, slot, folder, worker_options):
         disk_use.note_if_full([getattr(error, "__cause__", None)])
         hint = confinement.network_hint(error)
         _keep_traceback(slot, hint)
-        places = sys.modules.get("pymw_worker.places")  # it may be the program's copy, from another release
+        places = old_paths.loaded("pymw_worker.files.redirection")
         if hasattr(places, "report_failed_loading"):
             places.report_failed_loading()
         if hint:  # a library's own words would advise checking the connection; the traceback has them

@@ -28,9 +28,6 @@ for which program_state.py loads a called object anew for each call, such as a p
 A call that may read a value which has been overwritten and stays reports that, and the master warns. The
 master chooses what to watch (pymw/programs/graph/changed_by_tasks.py). In the place of a pool, changes are
 meant to stay, and it is the other processes that differ: pool_state.py then gets the variables.
-
-The master sends this file to workers that have another VERSION of it, or none. So it may use only what all
-workers have.
 """
 
 import os
@@ -39,8 +36,6 @@ import types
 
 from pymw_worker.task_process import call_checks, old_copies
 from pymw_worker.task_process.contents import ABSENT, ADDED, FILLED, OVERWRITTEN, Contents, kind_of_assignment
-
-VERSION = 8
 
 # The findings. A variable's name and its milliseconds for each call are followed by the calls so far, the
 # milliseconds of all variables, and a name of the process. The master adds up the reports of all processes.

@@ -2,13 +2,9 @@
 
 A task that only passes a stand-in around, or asks for its type, runs as usual. Any other use raises an error
 that names the variable. pymw/programs/graph/stand_ins.py decides what is replaced.
-
-The master sends this file to workers that have another VERSION of it, or none.
 """
 
 import sys
-
-VERSION = 1
 
 
 def stand_in(message, special_methods, lineage):

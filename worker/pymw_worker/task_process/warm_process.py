@@ -11,7 +11,7 @@ imports polars if that is installed, which starts threads.
 When it finds that a fork would differ from a new process, it ends, and the supervisor starts new processes.
 If a task has set a library's environment variables, has turned warnings into errors or has redirected files,
 it must import the libraries itself. Should they be imported already, its value is discarded, and it runs
-again in a new process. The same holds for a task that replaces modules of the worker (_FOR_BUNDLES).
+again in a new process. The same holds for a stored bundle that replaces the worker's modules (_FOR_BUNDLES).
 
 Besides the differences of any fork (posix/forking.py), earlier tasks can affect a task in two ways:
 
@@ -37,9 +37,14 @@ from pymw_worker.system.clock import Deadline
 from pymw_worker.task_process import confinement, leaving, task
 
 LIBRARIES = names.WARM_LIBRARIES
-# The worker's modules that a bundle imports. A program of another release first replaces some modules that
+# The worker's modules that a bundle imports. A stored bundle of PyMW 1.x first replaces some modules that
 # these import, so they are only preloaded after a task that has replaced none.
-_FOR_BUNDLES = ("pymw_worker.files.", "pymw_worker.task_process.blobs", "pymw_worker.task_process.unsent")
+_FOR_BUNDLES = (
+    "pymw_worker.files.",
+    "pymw_worker.task_process.blobs",
+    "pymw_worker.task_process.unsent",
+    "pymw_worker.wrappers.calls",
+)
 # Optional parts of the LIBRARIES import these, as pandas.plotting does matplotlib. At their import they seed
 # their own generators, or read files of settings that a task may have written.
 _UNFIT = frozenset(["matplotlib", "astropy", "sympy", "dask", "numba", "torch"])
@@ -370,7 +375,7 @@ def _is_library_loading():
 
 def _has_redirected_files():
     """Return whether the task had other functions for files, which a library may have kept at its import."""
-    places = sys.modules.get("pymw_worker.places")  # it may be the program's copy, from another release
+    places = old_paths.loaded("pymw_worker.files.redirection")
     return places is not None and (not hasattr(places, "may_redirect") or places.may_redirect())
 
 

@@ -1,7 +1,6 @@
 """Makes the calls of a job that has several, and records how each of them ended.
 
-A restarted job continues at the same call. The master sends this file with the function, as pymw_calls.py, so
-that app versions of any age can run such jobs. It works without the parts that an older worker lacks.
+A restarted job continues at the same call.
 """
 
 import binascii
@@ -11,9 +10,10 @@ import pickle
 import re
 import sys
 import time
-import traceback
 
-from pymw_worker import checkpoint, errors, names, reporting, text, values
+from pymw_worker import checkpoint, errors, names, text
+from pymw_worker.pickling import values
+from pymw_worker.task_api import progress_file, reports
 
 PAUSE = 30.0  # seconds between two checkpoints, at least
 COST = 20  # and at least this many times the duration of the last one
@@ -27,16 +27,14 @@ LACKING = "(lacking)"  # the same for a call that needs a module which this comp
 UNRETURNABLE = "(unreturnable)"  # the same for a call whose value cannot be pickled
 MAX_CRASHES = 20  # before any call has ended: then the computer is suspected, and the job fails
 
-_SPLIT = "pymw_split"  # names.SPLIT, which older workers lack
-_SPLIT_PAUSE = 0.05  # seconds between two looks for that file, which would slow down the shortest calls
-_CALL_NUMBER = "pymw_call_number"  # the same for names.CALL_NUMBER
+_SPLIT_PAUSE = 0.05  # seconds between two looks for names.SPLIT, which would slow down the shortest calls
 _lexists = os.path.lexists  # taken now, because a call may replace it
+_LOOKUPS = "pymw_worker.task_process.lookups"  # it tells which call has lacked what; only workers import it
 _ADDRESS = re.compile(" at 0x[0-9a-fA-F]+")
 # The cause of these may be the computer, or data that all calls share: the worker handles them for the job.
 _FATAL = (MemoryError, ImportError, errors.Unloadable)
 # On a shared disk all computers have the same modules, and the job's earlier calls have had their effects.
-if "PYMW_UNCONFINED" in os.environ:  # names.UNCONFINED_VARIABLE, which older workers lack
-    _FATAL = (MemoryError, errors.Unloadable)
+_FATAL_ON_SHARED_DISK = (MemoryError, errors.Unloadable)
 _ATOMS = (type(None), bool, int, float, complex, text.BYTES, text.TEXT)
 
 
@@ -52,9 +50,8 @@ class Calls(object):
         self._is_sent = is_sent
         self.function = function
         self.__name__ = getattr(function, "__name__", type(function).__name__)
-        self.__globals__ = getattr(function, "__globals__", {})  # for older workers
 
-    def __call__(self, calls, seconds=None, stops=False, survives=False, in_parts=False, token=None):
+    def __call__(self, calls, seconds=None, stops=False, survives=False, in_parts=False, are_submits=False):
         """Make the calls.
 
         Args:
@@ -63,7 +60,7 @@ class Calls(object):
             stops: Whether no call begins after one that raises.
             survives: Whether the worker should go on with the next call if one crashes its process.
             in_parts: Whether the project may get calls before the job ends, and have these left out later.
-            token: Random text if the calls are submits, with which a worker of PyMW 1.8.0 marks their ends.
+            are_submits: Whether the program has submitted the calls one by one.
 
         Returns:
             The values of the calls that were made, and the failures. A call that raised has the value None,
@@ -78,28 +75,26 @@ class Calls(object):
         if task_changes is not None:
             task_changes.begin_series()
         try:
-            return self._call_all(ended, stops, survives, self._marks(ended, len(calls), token))
+            return self._call_all(ended, stops, survives, self._marks(ended, len(calls), are_submits))
         finally:
             ended.close()
             if task_changes is not None:
                 task_changes.end_series()
 
-    def _marks(self, ended, count, token):
+    def _marks(self, ended, count, are_submits):
         """Return the Marks of task_process/call_ends.py; None if the calls get no records of their own."""
         slot = os.environ.get(names.SLOT_VARIABLE)
-        if not (slot and (token or self._has_separate_tasks)) or sys.platform == "wasi":
+        if not (slot and (are_submits or self._has_separate_tasks)) or sys.platform == "wasi":
             return None
-        try:
-            from pymw_worker.task_process.call_ends import Marks
-        except ImportError:
-            return token and _OlderMarks(slot, token)
-        return Marks(slot, ended.first + len(ended.values), count, bool(token))
+        from pymw_worker.task_process.call_ends import Marks
+
+        return Marks(slot, ended.first + len(ended.values), count, are_submits)
 
     def _call_all(self, ended, stops, survives, marks):
         function, getpid, process = self.function, os.getpid, os.getpid()
         returned = ended.values
         marker = _CallMarker()
-        lookups = _lookups() if self._has_separate_tasks else None
+        lookups = sys.modules.get(_LOOKUPS) if self._has_separate_tasks else None
         for call in ended.next_calls():
             number = ended.first + len(returned) + 1
             if marks:
@@ -153,7 +148,7 @@ class _CallMarker(object):
         slot = os.environ.get(names.SLOT_VARIABLE)
         if not slot:
             return
-        path = os.path.join(slot, _CALL_NUMBER)
+        path = os.path.join(slot, names.CALL_NUMBER)
         try:
             import mmap
 
@@ -226,7 +221,7 @@ class _Ended(object):
         self.first = self._journal.first if self._journal else 0
         self.last_pickle = self.last_trace = None
         self.values, self.failures, self._traces = _saved_calls(self.first)
-        if hasattr(self._journal, "earlier_calls"):  # an older worker empties the journal at each start
+        if self._journal is not None:
             self._read_journal()
         self._traced = sum([len(text.to_bytes(trace)) for trace in self._traces.values()])
         self._began = self._saved = time.time()
@@ -277,15 +272,12 @@ class _Ended(object):
 
     def _begin(self, number):
         """Make progress and checkpoints apply to this call."""
-        if not hasattr(checkpoint, "begin_call"):
-            self._begin_in_older_worker(number)
-            return
         if self._journal is not None:
             self._write_journal()
-        file_limit = sys.modules.get("pymw_worker.task_process.file_limit")  # older workers lack it
+        file_limit = sys.modules.get("pymw_worker.task_process.file_limit")  # only workers import it
         if file_limit is not None:
             file_limit.begin_call()
-        reporting.begin_part(len(self.values), len(self._calls) - self.first)
+        progress_file.begin_part(len(self.values), len(self._calls) - self.first)
         checkpoint.begin_call(number, (self.first, self.values, self.failures, self._traces))
         now = time.time()
         if self.values and not 0 <= now - self._saved < self._pause:
@@ -303,7 +295,7 @@ class _Ended(object):
         now = time.time()
         if self._slot and not 0 <= now - self._last_look < _SPLIT_PAUSE:
             self._last_look = now
-            if _lexists(os.path.join(self._slot, _SPLIT)):
+            if _lexists(os.path.join(self._slot, names.SPLIT)):
                 return True
         return not 0 <= now - self._began < self._seconds
 
@@ -311,7 +303,7 @@ class _Ended(object):
         """Record the exception that is being handled; return False if it must end the whole job instead.
 
         Args:
-            lookups: From `_lookups`; None if a missing module ends the job.
+            lookups: The module _LOOKUPS; None if a missing module ends the job.
             earlier_lookups: Their count before the call.
         """
         fault = _fault_of_job()
@@ -330,12 +322,12 @@ class _Ended(object):
             self._trace(message + "\n")  # a project counts the failures that the log names
             return
         try:
-            pickler = _host() or values  # a process pool of the master's can send the program's classes
+            pickler = reports.host() or values  # the master's process pools can send the program's classes
             pickled = str(binascii.b2a_base64(pickler.dumps(error)).decode("ascii"))
         except Exception:
             pickled = None
         self.failures[number] = (values.type_name(error), message, pickled)
-        self._trace(_traceback(kind, error, frames))
+        self._trace(text.traceback_of(kind, error, frames.tb_next))
 
     def _trace(self, trace):
         """Keep the running call's traceback for its record, and for the job's log while that has room."""
@@ -405,16 +397,10 @@ class _Ended(object):
         if self._journal is not None:
             self._journal.discard()
 
-    def _begin_in_older_worker(self, number):
-        reporting.progress(float(number) / len(self._calls))
-        path = checkpoint._path()
-        if path and os.path.exists(path):  # that of another call
-            os.remove(path)
-
 
 def _open_journal(slot):
-    """Return the job's Journal; None if its worker or its project knows no parts."""
-    if not slot or not hasattr(names, "JOURNAL"):
+    """Return the job's Journal; None if its project takes no parts."""
+    if not slot:
         return None
     from pymw_worker.task_process.journal import Journal
 
@@ -424,53 +410,26 @@ def _open_journal(slot):
         return None
 
 
-class _OlderMarks(object):
-    """Stands in for the Marks of submits in an older worker. Before PyMW 1.8.0, it stops after one call."""
-
-    def __init__(self, slot, token):
-        try:
-            from pymw_worker.task_process.call_ends import CallEnds
-        except ImportError:
-            self._ends = None
-        else:
-            self._ends = CallEnds(slot, token)
-
-    def begin(self):
-        if self._ends:
-            self._ends.begin()
-
-    def end(self, position, traceback):
-        return self._ends and self._ends.end(position)
-
-
 def _saved_calls(first):
     """Return the values, failures and tracebacks in the checkpoint, if they begin at this position."""
-    saved = getattr(checkpoint, "load_calls", lambda: None)()
+    saved = checkpoint.load_calls()
     if saved and saved[0] == first:
         return saved[1:]
     return [], {}, {}
 
 
-def _lookups():
-    """Return the worker's module that tells which call has lacked what; None if it is too old for that."""
-    lookups = sys.modules.get("pymw_worker.task_process.lookups")
-    return lookups if hasattr(lookups, "take_missing_module") else None
-
-
 def _fault_of_job():
     """Return the exception that is being handled, or its Unloadable, if it may not be the call's own."""
     kind, error, frames = sys.exc_info()
-    if issubclass(kind, _FATAL):
+    is_on_shared_disk = names.UNCONFINED_VARIABLE in os.environ
+    if issubclass(kind, _FATAL_ON_SHARED_DISK if is_on_shared_disk else _FATAL):
         return error
     slot = os.environ.get(names.SLOT_VARIABLE)
     if not slot:
         return None
-    try:
-        from pymw_worker.task_process import faults
-    except ImportError:
-        return None
-    folder = os.path.dirname(os.path.abspath(__file__))  # this file is among the task's
-    return faults.of_computer(error, frames, slot, folder)
+    from pymw_worker.task_process import faults, function
+
+    return faults.of_computer(error, frames, slot, function.task_folder())
 
 
 def fixed(value):
@@ -489,7 +448,7 @@ def _fixed_with_pickle(value, must_pickle=False):
     """
     if type(value) is tuple and not [part for part in value if type(part) not in _ATOMS]:
         return value, None
-    host = _host()
+    host = reports.host()
     try:
         if host is not None:
             return host.fixed(value), None
@@ -509,17 +468,6 @@ def _fixed_with_pickle(value, must_pickle=False):
         return value, None
 
 
-def _host():
-    """Return the master's object that serves a task in a process pool. Older workers know no hosts."""
-    return getattr(getattr(reporting, "reports", None), "host", lambda: None)()
-
-
-def _traceback(kind, error, frames):
-    if hasattr(text, "traceback_of"):
-        return text.traceback_of(kind, error, frames.tb_next)
-    return text.to_text("".join(traceback.format_exception(kind, error, frames.tb_next)))  # an older worker
-
-
 def load(call):
     """Return (args, kwargs) of a call.
 
@@ -537,8 +485,6 @@ def load(call):
 
 
 def _unpickled(call):
-    try:
-        from pymw_worker.task_process.function import load_call
-    except ImportError:
-        return pickle.loads(call)
+    from pymw_worker.task_process.function import load_call
+
     return load_call(call)

@@ -1,8 +1,4 @@
-"""Runs jobs of several calls for older masters, whose pickles name `pymw_worker.chunk.Chunk`.
-
-Newer masters send calls.py with the function instead. That file travels with every job, so it does not
-include this class.
-"""
+"""Runs the stored jobs of PyMW 1.0.0 and earlier that have several calls; their pickles name `Chunk`."""
 
 import sys
 

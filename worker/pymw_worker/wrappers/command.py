@@ -1,7 +1,4 @@
-"""Runs a program as a task: puts the call's arguments into its command line, and returns its output.
-
-The master sends this file with the command, as pymw_command.py, so that app versions of any age can run it.
-"""
+"""Runs a program as a task: puts the call's arguments into its command line, and returns its output."""
 
 import codecs
 import os
@@ -33,8 +30,8 @@ _IN_QUOTES = {"": '"${%d}"', '"': "${%d}", "'": "'\"${%d}\"'"}
 _PIECE = 1 << 16  # bytes to read at once
 _SHOWN = 2000  # characters of stderr in the message of a failed program
 
-# BOINC's platforms whose programs run on a processor, the best first. This file also travels to older
-# workers, so it cannot use platforms.py.
+# BOINC's platforms whose programs run on a processor, the best first. Unlike in platforms.py, the
+# system counts, and not the build of Python.
 _PLATFORMS = {
     "win32 amd64": "windows_x86_64 windows_intelx86",
     "win32 arm64": "windows_arm64 windows_x86_64 windows_intelx86",
@@ -111,8 +108,8 @@ class Command(object):
             elif self.is_text:
                 outputs = [_decode(output) for output in outputs]
             return self._result(status, *outputs)
-        # Another computer may have it. Older workers lack this exception.
-        raise getattr(errors, "ModuleMissing", ImportError)(
+        # Another computer may have it.
+        raise errors.ModuleMissing(
             "the program %s cannot be started on this computer (%s): %s"
             % (self.__name__, sys.platform + " " + platform.machine(), reason)
         )

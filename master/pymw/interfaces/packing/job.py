@@ -13,7 +13,6 @@ from pymw_worker.pickling import values
 from pymw.files import parcels
 from pymw.future import Future, Owner
 from pymw.interfaces.base import Task
-from pymw.interfaces.packing.call_outputs import CallOutputs
 from pymw.interfaces.packing.calls_per_job import Group
 from pymw.interfaces.packing.parts import Parts, logged_calls, share_of_facts
 from pymw.interfaces.packing.submits import SubmitGroup
@@ -128,15 +127,14 @@ class PackedJob(GroupJob):
         self.is_adopted = not arguments
         self.packed_calls = len(arguments)
         self._submits = dict(tasks) if isinstance(group, SubmitGroup) else {}  # also those that leave it
-        self.parts = Parts(CallOutputs(len(arguments)) if self._submits else None)
+        self.parts = Parts(has_submits=bool(self._submits))
         self._survives = survives
 
     def _joined_arguments(self) -> bytes:
         calls = list(self._arguments)
         seconds = self.group.time_limit(len(calls))
-        group, outputs = self.group, self.parts.outputs
-        token = outputs.token if outputs else None
-        pickled = pack_several(group.bundle(), calls, seconds, self._survives, group.in_parts, token)
+        group, are_submits = self.group, self.parts.has_submits
+        pickled = pack_several(group.bundle(), calls, seconds, self._survives, group.in_parts, are_submits)
         return parcels.joined(pickled, calls)
 
     def seconds(self, estimated: float | None) -> float | None:
@@ -184,7 +182,7 @@ class PackedJob(GroupJob):
         for position, task in sorted(tasks.items()):
             if (record := result.record(position)) is None:
                 continue
-            if self.parts.lacks_output(position, logged.get(position)):
+            if self.parts.lacks_output(logged.get(position)):
                 assert isinstance(self.group, SubmitGroup)
                 self.group.needs_own_jobs = True
                 continue
@@ -206,7 +204,7 @@ class PackedJob(GroupJob):
         ends = []
         # The first call takes the findings, and only one that has returned or raised reports its files.
         for call in sorted(finished, key=lambda call: call.record.status in _WITHOUT_REPORT):
-            own = self.parts.own_log(call.position, call.logged) or silent
+            own = self.parts.own_log(call.logged) or silent
             call.record.log = self.parts.with_unshown(own) if call is printer else own
             if call.logged is not None and call.logged.traceback and call.record.status == ending.EXCEPTION:
                 call.record.traceback = call.logged.traceback.decode(errors="replace")

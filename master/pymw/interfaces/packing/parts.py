@@ -3,8 +3,8 @@
 Several attempts at a job may deliver the same call, and its result repeats the last attempt's. The first
 that arrives counts. Whatever is missing or damaged here is missed at the job's end, and computed again.
 
-A worker sends each call's times, traceback and output in its own record. Those of PyMW 1.8.0 and earlier do
-not, so their calls get shares of the job's log.
+A worker sends each call's times, traceback and output in its own record. A call without one, as in the wasi
+runtime or in a stored job of PyMW 1.8.0, gets a share of the job's log.
 """
 
 from __future__ import annotations
@@ -19,7 +19,6 @@ from pymw_worker.formats import call_logs, parts
 from pymw_worker.formats.call_logs import LoggedCall
 
 from pymw.boinc.protocol.abilities import StoredPiece
-from pymw.interfaces.packing.call_outputs import CallOutputs
 from pymw.results.call_record import CallLog
 from pymw.tasks import log_facts
 from pymw.tasks.ending import Ending
@@ -48,11 +47,11 @@ class Parts:
         calls: The position after the last call that has arrived.
         nbytes: Of all pieces.
         findings: Of all the job's logs.
-        outputs: Those of submits on an older worker; None for the calls of a map.
+        has_submits: Whether its calls are submits, each of which needs its own output.
     """
 
-    def __init__(self, outputs: CallOutputs | None = None) -> None:
-        self.outputs = outputs
+    def __init__(self, has_submits: bool = False) -> None:
+        self.has_submits = has_submits
         self.last_piece = self.calls = self.nbytes = 0
         self.findings = Findings()
         self._room = _MOST_BYTES
@@ -98,7 +97,7 @@ class Parts:
         """Remove and return those of these calls that have arrived. A program may ask for others later."""
         with self._lock:
             arrived = sorted(self._untaken.keys() & positions) if self._untaken else []
-            complete = [each for each in arrived if not self.lacks_output(each, self._untaken[each].logged)]
+            complete = [each for each in arrived if not self.lacks_output(self._untaken[each].logged)]
             return {position: self._untaken.pop(position) for position in complete}
 
     def add_final_log(self, end: Ending) -> None:
@@ -106,25 +105,22 @@ class Parts:
         with self._lock:
             self._add_log(CallLog(end.facts, end.stdout, end.stderr, end.findings), is_final=True)
 
-    def lacks_output(self, position: int, logged: LoggedCall | None) -> bool:
+    def lacks_output(self, logged: LoggedCall | None) -> bool:
         """Return whether a call is a submit, and its whole output has not arrived."""
-        if self.outputs is None:
+        if not self.has_submits:
             return False
-        if logged is None:
-            return self.outputs.of(position) is None
-        return any(cut for _, cut in (logged.stdout, logged.stderr))
+        return logged is None or any(cut for _, cut in (logged.stdout, logged.stderr))
 
-    def own_log(self, position: int, logged: LoggedCall | None) -> CallLog | None:
+    def own_log(self, logged: LoggedCall | None) -> CallLog | None:
         """Return a log with only this call's output; None if that is unknown."""
-        if logged is not None:
-            stdout = logged.stdout[0].decode(errors="replace")
-            stderr, printed_findings = separate(logged.stderr[0].decode(errors="replace"))
-            if printed_findings is not None:  # the task could not write its file of findings
-                with self._lock:
-                    self.findings.add(printed_findings.lines)
-            return CallLog({}, stdout, stderr, self.findings)
-        printed = self.outputs.of(position) if self.outputs else None
-        return CallLog({}, *printed, self.findings) if printed else None
+        if logged is None:
+            return None
+        stdout = logged.stdout[0].decode(errors="replace")
+        stderr, printed_findings = separate(logged.stderr[0].decode(errors="replace"))
+        if printed_findings is not None:  # the task could not write its file of findings
+            with self._lock:
+                self.findings.add(printed_findings.lines)
+        return CallLog({}, stdout, stderr, self.findings)
 
     def with_unshown(self, own: CallLog) -> CallLog:
         """Return a call's log with the output that is in no record, and that no call has got yet."""
@@ -143,19 +139,15 @@ class Parts:
                 start = 0
             series, text = logged.facts.get(parts.SERIES, ""), getattr(logged, stream)
             earlier = self._printed.setdefault((series, stream), _Printed())
-            if self.outputs is None:
+            if not self.has_submits:
                 new_in = earlier.rest_of if is_final else earlier.add
                 self._unshown[stream] += new_in(start, text)
-            elif is_final:
-                self.outputs.add(None, stream, start, text)
-            elif earlier.add(start, text):
-                self.outputs.add(series, stream, start, text)
 
 
 class _Printed:
     """How much of a stream the parts of one series have had.
 
-    One offset is not enough: those of older workers also count their findings, which are taken out here.
+    One offset is not enough: stored jobs of PyMW 1.7.0 also count their findings, which are taken out here.
     """
 
     def __init__(self) -> None:

@@ -7,11 +7,8 @@ Unlike a map's calls, each has a future with its own output, and the program as 
 
 from __future__ import annotations
 
-from pymw_worker.formats import bundle
-
 from pymw.interfaces.base import Task
 from pymw.interfaces.packing.calls_per_job import Calls, Group, Limits, Sizes, fitting
-from pymw.programs.bundles import older_workers
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.command import Command
 from pymw.tasks.options import Options
@@ -44,7 +41,7 @@ class SubmitGroup(Group):
 
     def __init__(self, code: CodeBundle, options: Options, sizes: Sizes) -> None:
         super().__init__(code, options, sizes, in_parts=True)
-        self.needs_own_jobs = older_workers.has_stand_ins(bundle.read(code.data).function())
+        self.needs_own_jobs = code.may_report
 
     def filling_seconds(self) -> float:
         """Return 0, because the program may wait for this call before it submits another."""

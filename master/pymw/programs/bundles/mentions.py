@@ -17,7 +17,7 @@ from types import CodeType, FunctionType
 from pymw_packager import private_files
 from pymw_worker.formats import bundle
 
-from pymw.programs.bundles import foreign_paths
+from pymw.programs.bundles import old_bundles, worker_calls
 from pymw.programs.graph.program import Program
 
 _LONGEST = 200  # characters of a string
@@ -50,7 +50,8 @@ def of_file(data: bytes) -> set[str]:
     code = bundle.read(data)
     if code.form == bundle.SOURCE:
         # A word of our own lines must not publish a table that happens to have this name.
-        return set(of_source(foreign_paths.without(code.function())))
+        source = code.function().replace(worker_calls.source_with_foreign_paths(b""), b"")
+        return set(of_source(old_bundles.without_foreign_paths(source)))
     return set(_short_strings(_pickled_strings(code.function())))
 
 

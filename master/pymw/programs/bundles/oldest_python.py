@@ -5,7 +5,7 @@
     master.submit(nearest, 2.5, portable=True)
 
 vermin knows which version introduced each syntax and each part of the standard library. But some code that
-runs in Python 2 has another meaning there. For the function's own text older_workers.py corrects some of
+runs in Python 2 has another meaning there. For the function's own text python_2.py corrects some of
 that; the rest needs Python 3. Two differences are not detected: dictionaries are unordered before Python 3.6,
 and floats have shorter texts in Python 2.
 """
@@ -71,7 +71,7 @@ def _ask_vermin(source: str) -> _Minimum:
 
 
 def _oldest(source: str, is_adapted: bool) -> Version:
-    """Return the oldest Python for a text; `is_adapted` tells whether older_workers.adapted precedes it."""
+    """Return the oldest Python for a text; `is_adapted` tells whether python_2.adapted precedes it."""
     try:
         minimum = _ask_vermin(source)
         tree = syntax.parse(source)
@@ -147,7 +147,7 @@ def _names_in(tree: ast.AST) -> Iterator[str]:
 
 
 def _needs_adaptation(module: ast.Module) -> bool:
-    """Return whether a module has another meaning in Python 2 without the lines of older_workers.adapted."""
+    """Return whether a module has another meaning in Python 2 without the lines of python_2.adapted."""
     imported_names: set[str] = set()
     for statement in module.body:
         if isinstance(statement, ast.ImportFrom):

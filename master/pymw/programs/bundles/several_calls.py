@@ -3,7 +3,7 @@
     master.map(square, range(1_000_000))
 
 A job for each of these calls would cost far more than the call. So the function is wrapped in one that takes
-a list of calls: pymw_worker/wrappers/calls.py, which is sent with it because older workers lack it.
+a list of calls: pymw_worker/wrappers/calls.py.
 """
 
 from __future__ import annotations
@@ -17,11 +17,10 @@ from typing import Any
 from pymw_worker.formats import bundle
 from pymw_worker.wrappers import calls
 
-from pymw.programs.bundles.older_workers import worker_source
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.large_data import blobs
 
-_MODULE = "pymw_calls"  # the name of calls.py in a bundle
+_ALIAS = "pymw_calls"  # of calls.py in a function's source; it also begins an entry, which counts for keys
 
 
 class SeveralCalls:
@@ -72,7 +71,7 @@ def making_calls(single: CodeBundle) -> CodeBundle:
     pymw_worker.wrappers.calls documents its return value.
     """
     wrapped, entry = _wrapped(single, calls.Calls)
-    return replace(wrapped, entry=entry)
+    return replace(wrapped, entry=entry, makes_calls=True)
 
 
 def making_one_or_several(single: CodeBundle) -> CodeBundle:
@@ -87,12 +86,12 @@ def pack_several(
     seconds: float | None,
     survives: bool = False,
     in_parts: bool = False,
-    token: str | None = None,
+    are_submits: bool = False,
 ) -> bytes:
     """Return the arguments of a job that makes these calls. The others are those of calls.Calls."""
     stops = False
-    arguments = list(map(bytes, of_calls)), seconds, stops, survives, in_parts
-    pickled = code.pack((*arguments, token) if token else arguments, {calls.SEVERAL: True}).pickle
+    arguments = list(map(bytes, of_calls)), seconds, stops, survives, in_parts, are_submits
+    pickled = code.pack(arguments, {calls.SEVERAL: True}).pickle
     return blobs.naming(pickled, (blob for call in of_calls for blob in blobs.of(call)))
 
 
@@ -100,9 +99,9 @@ def _wrapped(single: CodeBundle, wrapper: type) -> tuple[CodeBundle, str]:
     """Return a bundle with its function in a class of calls.py, and the name by which workers find it."""
     entry = single.entry
     if single.form == bundle.SOURCE:  # the function keeps its name, because it may call itself
-        entry = f"{_MODULE}_of_{single.entry}"
-    for_source = f"\n\nimport {_MODULE}\n\n{entry} = {_MODULE}.{wrapper.__name__}({single.entry})\n"
-    for_pickle = pickle.GLOBAL + f"{_MODULE}\n{wrapper.__name__}\n".encode()
+        entry = f"{_ALIAS}_of_{single.entry}"
+    statement = f"from pymw_worker.wrappers import calls as {_ALIAS}"
+    for_source = f"\n\n{statement}\n\n{entry} = {_ALIAS}.{wrapper.__name__}({single.entry})\n"
+    for_pickle = pickle.GLOBAL + f"{calls.__name__}\n{wrapper.__name__}\n".encode()
     wrapped = single.wrapped(for_source, for_pickle)
-    members = {f"{bundle.MODULES}{_MODULE}.py": worker_source("pymw_worker.calls").encode()}
-    return wrapped.changed(members, {"entry": entry}), entry
+    return wrapped.changed({}, {"entry": entry}), entry

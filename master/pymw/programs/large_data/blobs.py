@@ -7,8 +7,8 @@
 
 A *blob* is the contents of one large array or string. This works on finished pickles: pickle writes such an
 object as one instruction outside of its frames (PEP 3154), and that instruction is replaced by a call that
-reads the blob. So a task gets the objects that the whole pickle would give it. The reader,
-pymw_worker/task_process/blobs.py, travels in the bundle, so app versions of any age can run such tasks.
+reads the blob. So a task gets the objects that the whole pickle would give it. The reader is
+pymw_worker/task_process/blobs.py.
 """
 
 from __future__ import annotations

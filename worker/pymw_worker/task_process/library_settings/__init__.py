@@ -17,15 +17,10 @@ threads, so a kind reads a library's table from a copy.
     watch.py             tells quickly whether a setting has changed
     in_force.py          writes the settings for loading and for a call, and later restores the old ones
 
-The master sends these files to workers that have another VERSION of them, or none. So they may use only what
-all workers have. Stored bundles of earlier releases call `Settings(packed).put_all()` and `leave()`.
+Stored bundles of earlier releases call `Settings(packed).put_all()` and `leave()`.
 """
 
 from pymw_worker.task_process.library_settings import in_force
-
-VERSION = 4
-# The modules of this package for the master to send, each after those that it imports.
-PARTS = ("place", "kinds", "standard_library", "loggers", "scientific", "table", "watch", "in_force")
 
 Settings = in_force.LibrarySettings
 leave = in_force.process.leave

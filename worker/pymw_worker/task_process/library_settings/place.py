@@ -10,7 +10,7 @@ class Place(tuple):
         ("numpy", "seterr", "setter")            numpy.seterr and numpy.geterr
         ("pandas", "", "pandas")                 all options of pandas; this kind needs no attribute
 
-    Pickles and the keys of runs have places as plain tuples, which workers of every release can load.
+    Pickles and the keys of runs have places as plain tuples.
     """
 
     __slots__ = ()

@@ -5,8 +5,7 @@ Most libraries need no entry: the master finds `library.x = 1` and `library.set_
 manager, a file of options or another library makes it. To add one:
 
 1. Add its place and its default to DEFAULTS. If a general kind of kinds.py fits, that is all.
-2. Otherwise write a kind in scientific.py (usually a subclass of Options), and name it in KINDS. Older
-   workers lack it, so raise VERSION in this folder's __init__.py and in ../program_state.py.
+2. Otherwise write a kind in scientific.py (usually a subclass of Options), and name it in KINDS.
 3. A changed setting makes a run compute its tasks again. If this one cannot change a value, name it in
    pymw/programs/settings/values.py, _WITHOUT_EFFECT. If it traps errors, name it in early.py, _OF_ERRORS.
 

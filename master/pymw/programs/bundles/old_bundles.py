@@ -1,0 +1,18 @@
+"""What the bundles of PyMW 1.x had in addition: the worker's sources. Runs have saved such bundles."""
+
+from __future__ import annotations
+
+import re
+
+from pymw_worker.formats import bundle
+
+CALLS_MEMBER = f"{bundle.MODULES}pymw_calls.py"  # a copy of wrappers/calls.py
+# The key of that member in 1.11.0. A function that makes several calls keeps it, so that its key stays.
+CALLS_KEY = "bc48ec80a7300839fedfe9c3f23cfdbf061746a2a89a2c2105f877470243aec3"
+
+_FOREIGN_PATHS = re.compile(rb"""^exec\(['"]\\nimport os, sys\\nif os\.name != .*$""", re.MULTILINE)
+
+
+def without_foreign_paths(source: bytes) -> bytes:
+    """Return a function's source without the line that did what task_process/foreign_paths.py does."""
+    return _FOREIGN_PATHS.sub(b"", source)

@@ -31,15 +31,21 @@ class Meminfo:
     def set(self, available: int, swap: int = 0, total: int = 1000) -> None:
         """State these megabytes."""
         sizes = {"MemTotal": total, "MemFree": 5, "MemAvailable": available, "SwapFree": swap}
+        sizes["AnonPages"] = max(0, total - available - 50)
         _replace(self.path, "".join(f"{name}: {size << 10:8d} kB\n" for name, size in sizes.items()))
 
-    def set_swaps(self, devices: dict[str, tuple[int, int]]) -> None:
-        """State the size and the use of each swap device or file, in megabytes."""
+    def set_swaps(self, devices: dict[str, tuple[int, int, int]]) -> None:
+        """State the size and the use of each swap device or file, in megabytes, and its priority."""
         lines = ["Filename\t\t\t\tType\t\tSize\t\tUsed\t\tPriority\n"]
-        for name, (size, used) in devices.items():
+        for name, (size, used, priority) in devices.items():
             kind = "partition" if name.startswith("/dev/") else "file"
-            lines.append(f"{name:40}{kind}\t{size << 10}\t\t{used << 10}\t\t100\n")
+            lines.append(f"{name:40}{kind}\t{size << 10}\t\t{used << 10}\t\t{priority}\n")
         _replace(self.swaps, "".join(lines))
+
+    def set_swappiness(self, value: int, group: str = "") -> None:
+        """State vm.swappiness, or the setting of a group of version 1."""
+        path = f"sys/fs/cgroup/{group}/memory.swappiness" if group else "proc/sys/vm/swappiness"
+        _replace(self._root / path, f"{value}\n")
 
     def join(self, line: str) -> None:
         """Put all processes into the control group of this line of /proc/self/cgroup."""

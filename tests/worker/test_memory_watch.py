@@ -121,7 +121,7 @@ def test_otherwise_only_the_kernel_ends_a_task(jobs: Jobs, meminfo: Meminfo, spa
 def test_a_task_gives_way_although_meminfo_shows_room(jobs: Jobs, meminfo: Meminfo, computer) -> None:
     if computer == "zram":
         meminfo.set(20, swap=900)
-        meminfo.set_swaps({"/dev/zram0": (1000, 100)})
+        meminfo.set_swaps({"/dev/zram0": (1000, 100, 100)})
     else:
         meminfo.join(f"0::/{SERVICE}")
         meminfo.set_group(SERVICE, {"max": 200, "current": 199}, inactive_file=2)
@@ -170,10 +170,43 @@ def megabytes() -> list[tuple[int, int, int]]:
 
 def test_only_swap_on_a_disk_counts(meminfo: Meminfo) -> None:
     meminfo.set(20, swap=750)
-    meminfo.set_swaps(
-        {"/dev/zram0": (500, 100), "/dev/zram11": (200, 0), "/dev/sda2": (150, 50), "/var/zram0": (50, 0)}
-    )
+    in_memory = {"/dev/zram0": (500, 100, 100), "/dev/zram11": (200, 0, 100)}
+    meminfo.set_swaps(in_memory | {"/dev/sda2": (150, 50, -2), "/var/zram0": (50, 0, -3)})
     assert megabytes() == [(1000, 20, 150)]
+
+
+@pytest.mark.parametrize(
+    ("zram", "disk_priority", "counted"),
+    [
+        pytest.param((1000, 0, 1000), -2, 0, id="Pop!_OS"),
+        pytest.param((900, 0, 100), -2, 0, id="nearly as large as the memory"),
+        pytest.param((1000, 800, 1000), -2, 400, id="data that compress have nearly filled it"),
+        pytest.param((500, 0, 100), -2, 400, id="half of the memory"),
+        pytest.param((1000, 0, 5), 5, 400, id="they take turns"),
+        pytest.param((1000, 0, -3), -2, 400, id="the disk comes first"),
+    ],
+)
+def test_a_disk_behind_zram_counts_only_if_it_is_reached(meminfo, zram, disk_priority, counted) -> None:
+    meminfo.set(20, swap=zram[0] - zram[1] + 400)
+    meminfo.set_swaps({"/dev/dm-1": (400, 0, disk_priority), "/dev/zram0": zram})
+    assert megabytes() == [(1000, 20, counted)]
+
+
+@pytest.mark.parametrize(
+    ("of_computer", "of_group", "counted"), [(0, None, 0), (1, None, 500), (60, 0, 0), (0, 60, 500)]
+)
+def test_a_group_without_swappiness_has_no_swap(meminfo, of_computer, of_group, counted) -> None:
+    meminfo.set(900, swap=500)
+    meminfo.set_swappiness(of_computer)
+    if of_group is None:
+        meminfo.join("0::/")
+        meminfo.set_group("", {"max": 400, "current": 390})
+    else:
+        meminfo.join("4:memory:/job")
+        meminfo.set_group("memory/job", {"limit_in_bytes": 400, "usage_in_bytes": 390})
+        meminfo.set_swappiness(of_computer, "memory")
+        meminfo.set_swappiness(of_group, "memory/job")
+    assert megabytes() == [(1000, 900, 500), (400, 10, counted)]
 
 
 def test_the_cache_of_zfs_is_available_except_in_a_container(meminfo: Meminfo, monkeypatch) -> None:

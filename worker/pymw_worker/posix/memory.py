@@ -12,8 +12,11 @@ ZFS_CACHE = "/proc/spl/kstat/zfs/arcstats"
 GROUPS_ROOT = "/"  # as for control_groups.directories
 
 _KIB = 1024
-# A line of SWAPS for a device that keeps its data in memory, with its size and its use.
-_SWAP_IN_MEMORY = re.compile(r"/z?ram\d+\S*\s+partition\s+(\d+)\s+(\d+)")
+# A line of SWAPS has a name, a kind, the size, the use and the priority.
+_SWAP_LINE = re.compile(r"(\S+\s+\w+)\s+(\d+)\s+(\d+)\s+(-?\d+)\s*\Z")
+_SWAP_IN_MEMORY = re.compile(r"/z?ram\d+\S*\s+partition")
+_SWAPPINESS = "proc/sys/vm/swappiness"
+_RESIDENT = 1.0 / 8  # of the memory: programs' pages that must stay outside of swap for anything to run
 # The files of a control group, in versions 2 and 1. Above memory.high, the kernel lets a group stall.
 _LIMITS = ("memory.max", "memory.high", "memory.limit_in_bytes")
 _USAGES = ("memory.current", "memory.usage_in_bytes")
@@ -28,7 +31,7 @@ class Supply(object):
 
     Args:
         available: what programs can get without swapping.
-        swap: the swap space on disks that they can still use.
+        swap: the free swap space on disks that the kernel uses before it kills a process.
     """
 
     def __init__(self, total, available, swap):
@@ -46,7 +49,10 @@ def supplies():
     if computer is None:
         return []
     found, swap = [computer], computer.swap
-    for group in control_groups.directories("memory", GROUPS_ROOT):  # from the top down
+    groups = control_groups.directories("memory", GROUPS_ROOT)
+    if swap and not _swaps_at_limits(groups):
+        swap = 0
+    for group in groups:  # from the top down
         swap = swap and min(swap, _swap_left_in(group))
         limit = min(_values(group, _LIMITS) + [_NO_LIMIT])
         if limit <= computer.total:
@@ -65,15 +71,44 @@ def supply():
     else:  # before Linux 3.14
         caches = _number(words, "Buffers:") + _number(words, "Cached:") - _number(words, "Shmem:")
         available = _number(words, "MemFree:") + caches
-    swap = _KIB * _number(words, "SwapFree:")
-    swap = swap and max(0, swap - _free_swap_in_memory())
-    return Supply(_KIB * total, _KIB * available + _zfs_cache(), swap)
+    swap = _number(words, "SwapFree:")
+    if swap:
+        swappable = available + _number(words, "AnonPages:") + _number(words, "Shmem:") - _RESIDENT * total
+        swap = max(0, swap - _useless_swap(swappable))
+    return Supply(_KIB * total, _KIB * available + _zfs_cache(), _KIB * swap)
 
 
-def _free_swap_in_memory():
-    """Return the free space of zram. Data that do not compress take as much memory there as before."""
-    devices = _SWAP_IN_MEMORY.findall(control_groups.read(SWAPS))
-    return _KIB * sum([int(size) - int(used) for size, used in devices])
+def _useless_swap(swappable):
+    """Return the KiB of free swap space that do not help, given the KiB that programs can swap out.
+
+    Data that do not compress take as much memory in zram as before. The kernel fills the devices in the order
+    of their priority, so it never reaches a disk behind more zram than such data can fill.
+    """
+    in_memory, on_disks = [], []
+    for line in control_groups.read(SWAPS).splitlines():
+        match = _SWAP_LINE.search(line)
+        if match:
+            name, size, used, priority = match.groups()
+            devices = in_memory if _SWAP_IN_MEMORY.search(name) else on_disks
+            devices.append((int(size) - int(used), int(priority)))
+    useless = sum([free for free, _ in in_memory])
+    for free, priority in on_disks:
+        in_front = sum([size for size, other in in_memory if other > priority])
+        if in_front and in_front > swappable:
+            useless += free
+    return useless
+
+
+def _swaps_at_limits(groups):
+    """Return whether the kernel swaps when a control group reaches its limit.
+
+    With a swappiness of 0 it kills instead, and swaps only when the whole computer is short. In version 1,
+    the innermost group has its own setting.
+    """
+    settings = _values(GROUPS_ROOT, [_SWAPPINESS])
+    for group in groups:
+        settings += _values(group, ["memory.swappiness"])
+    return settings[-1:] != [0]
 
 
 def _zfs_cache():

@@ -6,8 +6,11 @@ files, and use the network. Wine has no labels: there a task only loses its priv
 Microsoft's documents and have never run on Windows, so a copy of the process's token tries them first.
 """
 
+import binascii
 import ctypes
+import errno
 import os
+import sys
 
 from pymw_worker.windows.functions import BOOL, DWORD, HANDLE, declare, wide
 
@@ -79,7 +82,7 @@ def enter(slot):
         return "none"
     try:
         parts = []
-        if _can_work_with_low_integrity(token, [slot, os.getcwd()]) and _lower_this_process(token):
+        if _can_work_with_low_integrity(token, slot) and _lower_this_process(token):
             parts.append("low integrity")
         if _remove_privileges(token):
             parts.append("no privileges")
@@ -99,30 +102,42 @@ def _with_label(text, use):
         _free(label)
 
 
-def _can_work_with_low_integrity(token, folders):
-    """Return whether a process like this one could write in these folders with low integrity.
+def _can_work_with_low_integrity(token, slot):
+    """Return False if this system has no low integrity, or if only that keeps a task from writing its files.
 
-    A lowered token cannot be raised again, so this thread tries it with a copy of the process's token.
+    A lowered token cannot be raised again, so this thread tries it with a copy of the process's token. Only
+    the slot is tried: the task's folders inherit its label, unless an earlier start of the task changed them.
     """
     copy = HANDLE()
     if not _copy_token(token, _ALL_POSSIBLE, None, _IMPERSONATION, _IMPERSONATION, ctypes.byref(copy)):
         return False
     try:
-        if not _lower(copy) or not _act_as(None, copy):
+        if not _lower(copy) or not _is_low(copy):
             return False
+        if not _act_as(None, copy):
+            return True
         try:
-            for folder in folders:
-                path = os.path.join(folder, "pymw_trial")
-                open(path, "wb").close()
-                os.rename(path, path + "2")
-                os.remove(path + "2")
-            return _is_low(copy)
-        except EnvironmentError:
-            return False
+            refusal = _refusal_to_write(slot)
         finally:
             _act_as_before()
     finally:
         _close(copy)
+    # A full disk, or permissions that refuse every token, are no reason to give up the sandbox.
+    return refusal != errno.EACCES or _refusal_to_write(slot) is not None
+
+
+def _refusal_to_write(folder):
+    """Return the errno with which this thread fails to create and remove a file in a folder, or None.
+
+    One call asks for all of these rights, so a virus scanner cannot come between two steps. The name is
+    random, or a task could leave something in its way.
+    """
+    name = "pymw_trial_" + str(binascii.hexlify(os.urandom(8)).decode("ascii"))
+    try:
+        os.close(os.open(os.path.join(folder, name), os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_TEMPORARY))
+    except EnvironmentError:
+        return sys.exc_info()[1].errno
+    return None
 
 
 def _lower_this_process(token):

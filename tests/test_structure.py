@@ -70,7 +70,7 @@ posix.forking wrappers
 task_process
 gpu.probe
 supervisor.process task_process.confinement
-task_process.file_limit
+task_process.file_limit task_process.isolation
 browser checkpoint files gpu layers task_process.in_wasi
 boinc outputs task_api
 posix windows

@@ -75,6 +75,9 @@ class Future(concurrent.futures.Future[T]):
         writes: With files=True, the places in which the call says that it writes; otherwise None.
     """
 
+    is_of_original = False
+    """Whether it comes from `submit_task`, whose functions may import the volunteer's own packages."""
+
     __slots__ = (
         "__made_callbacks",
         "__made_condition",

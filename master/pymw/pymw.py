@@ -239,6 +239,7 @@ class PyMW_Master(Master):
             refused, task = task, self._create(function, args, {}, options.changed(portable=False))
             task._refused = refused
         assert isinstance(task, PyMW_Task)
+        task.is_of_original = True
         task._has_unchosen_python = self._leaves_python_open()
         home = getattr(function, "__module__", "")
         task._task_name = f"{home}.{task.work.name}_{self._started}_{next(self._numbers)}"

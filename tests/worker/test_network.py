@@ -171,7 +171,15 @@ def test_the_model_hubs_library_is_told_when_there_is_no_network(jobs: Jobs, gen
     assert (confined.value(), online.value(), unconfined.value()) == ("1", None, None)
 
 
-def test_a_value_of_that_variable_which_the_process_has_already_stays(
+def test_libraries_are_told_not_to_report_to_their_makers(jobs: Jobs, generous: Path) -> None:
+    variables = ["DO_NOT_TRACK", "HF_HUB_DISABLE_TELEMETRY", "ORT_DISABLE_TELEMETRY"]
+    job = jobs(f"import os\ndef task():\n    return list(map(os.getenv, {variables}))\n", network=True)
+    job.worker = generous
+    assert job.run() == 0, job.stderr()
+    assert job.value() == ["1", "1", "1"]
+
+
+def test_a_value_of_hf_hub_offline_which_the_process_has_already_stays(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setenv("HF_HUB_OFFLINE", "0")

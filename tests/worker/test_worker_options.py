@@ -33,10 +33,11 @@ EXAMPLES = {
     "gpu": ("opencl", 4096),
     "keep": "program",
     "map_name": "map",
+    "isolation": ("windows_intelx86",),
     "wish": Wish("python", "3.11", [], "/", "", ["call"], [], True),
 }
 # The fields that do not come from a task's options alone. Spot checks never see them, so cannot refuse them.
-OF_INTERFACES = {"run", "agreement", "live", "most", "most_returned", "keep", "map_name", "wish"}
+OF_INTERFACES = {"run", "agreement", "live", "most", "most_returned", "keep", "map_name", "wish", "isolation"}
 
 
 def file_with(**options):

@@ -73,6 +73,8 @@ CHECKPOINT_VARIABLE = "PYMW_CHECKPOINT"
 
 # ... and the folders of its layers with packages.
 LAYERS_VARIABLE = "PYMW_LAYERS"
+# ... and the Python that the layers' commands start.
+PYTHON_VARIABLE = "PYMW_PYTHON"
 
 # ... and its graphics card (gpu/cards.py).
 CARD_VARIABLE = "PYMW_CARD"

@@ -162,6 +162,23 @@ class Environments:
                 plans.drafts.pop(request, None)
         return plans.finished[request]
 
+    def isolation(self, code: CodeBundle, options: Options, calls: Sequence[Task]) -> tuple[str, ...] | None:
+        """Return whether a job's calls are kept from the volunteer's packages, as in WorkerOptions.
+
+        They are wherever PyMW sends their packages. Call `plan` first.
+        """
+        from pymw_packager.layers.planner import why_no_layers
+
+        request = self._request(code, options)
+        if request is None or self._plans is None:
+            return None
+        is_bare_command = code.form == bundle.SOURCE and not request.has_packages
+        if options.portable or is_bare_command or any(call.is_of_original for call in calls):
+            return None
+        targets = self._plans.targets
+        exceptions = tuple(target.platform for target in targets if why_no_layers(request, target))
+        return exceptions if len(exceptions) < len(targets) else None
+
     @contextmanager
     def updated(self, tasks: Sequence[Task]) -> Iterator[list[Task]]:
         """Look for changes of the project, and yield which tasks now get a new platform or other layers.
@@ -332,7 +349,7 @@ def completed(code: CodeBundle, plan: Plan) -> CodeBundle:
         from pymw_packager.layers import projects
 
         metadata = projects.metadata_for(files)
-    if not metadata and not plan.platforms:
+    if not (metadata or plan.platforms or plan.uses_app_version):
         return code
     data = plan.added_to(code.data, metadata)
     return replace(code, data=data, digest=bundle.read(data).digest)

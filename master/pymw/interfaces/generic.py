@@ -438,11 +438,19 @@ class GenericInterface(Interface):
             keep=_PROGRAM if may_keep_process(task, bool(self.job_seconds)) else "",
             map_name=task.work.map_name,
             wish=task.options.wish([task.checkpoints]),
+            isolation=self._isolation(task),
         )
         digest = self._written[code.unbound_digest].digest
         content = arguments.write(digest, f"{task.work.name} {number}", call, for_worker)
         (slot / names.ARGUMENTS).write_bytes(content)
         return options
+
+    def _isolation(self, task: Task) -> tuple[str, ...] | None:
+        """Hide this computer's packages from a task that asks to get only what volunteers would."""
+        if task.bundle is None or not _has_layers(task.options):
+            return None
+        with self._planning:
+            return self._environments.isolation(task.bundle, task.options, [task])
 
     def _write_blobs(self, of_task: list[BlobFile], number: int) -> list[str]:
         """Write the large data of a worker's next task, in place of its last one's; return its options."""

@@ -20,6 +20,7 @@ _IGNORED = {
     "most_returned": "only values are compared",
     "most": "it only decides whose fault a full disk is",
     "keep": "it only permits a kept process, and each check has a new one",
+    "isolation": "a check must have the program's own packages",
     "map_name": "it only chooses a kept process",
 }
 

@@ -16,7 +16,8 @@ from pathlib import Path
 from typing import NamedTuple
 
 from pymw_platforms import Platform
-from pymw_worker.layers.importing import PACKAGES, PYTHON_VARIABLE
+from pymw_worker.layers.importing import PACKAGES
+from pymw_worker.names import PYTHON_VARIABLE
 
 from pymw_packager import cache, hashing
 from pymw_packager.files import PROGRAM_STARTS

@@ -52,11 +52,13 @@ class Plan:
         platforms: the environment of each; others get no tasks. If it is empty, tasks go without layers.
         is_provisional: whether the network or the disk has kept a platform out for now.
         without_layers: the only platforms that get the task, if it needs packages and none gets layers.
+        uses_app_version: whether the task then takes its packages from the app versions.
     """
 
     platforms: Mapping[str, Environment] = field(default_factory=dict)
     is_provisional: bool = False
     without_layers: tuple[str, ...] = ()
+    uses_app_version: bool = field(default=False, compare=False)
 
     @property
     def runs_on(self) -> tuple[str, ...]:
@@ -112,6 +114,8 @@ class Plan:
         facts = dict(box.facts)
         if self.platforms:
             facts[listing.FACT] = self.fact
+        # A volunteer's Python may have the same packages, but a pickled function does not see these.
+        if self.platforms or (self.uses_app_version and facts["form"] == bundle.PICKLE):
             facts["imports"] = ",".join(
                 sorted({*facts.get("imports", "").split(","), listing.NO_MODULE} - {""})
             )

@@ -154,7 +154,7 @@ class Planner:
             self._warn(without_layers.warning(wanted, Target("volunteers"), why, remedy))
         with_layers = []
         for target in targets:
-            why = _why_no_layers(request, target)
+            why = why_no_layers(request, target)
             if wanted.is_empty and _has_python(target, request):
                 draft.as_it_is[target.platform] = Environment(target.minor, versions=target.packages)
             elif not why:
@@ -191,7 +191,10 @@ class Planner:
         if not (draft.lacking or draft.hindered or any(each.is_made for each in platforms.values())):
             # Another platform's app version may lack the packages that these have, or leave to volunteers.
             is_limited = draft.needs_packages and self._has_other_versions
-            return Plan(without_layers=tuple(sorted(platforms)) if is_limited else ())
+            return Plan(
+                without_layers=tuple(sorted(platforms)) if is_limited else (),
+                uses_app_version=draft.needs_packages and any(each.versions for each in platforms.values()),
+            )
         return Plan(dict(sorted(platforms.items())), is_provisional=bool(draft.hindered))
 
     def pack_ahead(self, request: Request, platform: str) -> None:
@@ -309,7 +312,8 @@ def _can_pass(error: Exception) -> bool:
     return isinstance(error, NetworkError)
 
 
-def _why_no_layers(request: Request, target: Target) -> str:
+def why_no_layers(request: Request, target: Target) -> str:
+    """Return why a task cannot send packages to an app version; "" if it can."""
     if not target.takes_layers or (target.python and _numbers(target.minor) < _OLDEST):
         return "its server or its app version cannot send packages"
     if not target.python and not request.is_explicit:

@@ -12,6 +12,7 @@ _TIMEOUT = "timeout"
 _DISK = "disk"
 _KEEP = "keep"
 _MAP = "map"
+_ISOLATED = "isolated"
 _WITH_OUTPUT = " output"
 _ARGUMENTS = "arguments"
 _OUTPUTS = "outputs"  # a member, so that older workers, which would lose the files, refuse the task
@@ -70,6 +71,8 @@ class WorkerOptions(object):
         keep: the name of the task's program if the task may share a process with other jobs; otherwise "".
         map_name: a name that only the jobs of one map have; it is written only with `keep`.
         wish: a shared_disk.Wish, or None.
+        isolation: None if the task may import the volunteer's own packages. Otherwise a tuple of the only
+            platforms on which it may, because the project cannot send packages to them.
     """
 
     run = ""
@@ -84,6 +87,7 @@ class WorkerOptions(object):
     keep = ""
     map_name = ""
     wish = None
+    isolation = None
 
     def __init__(self, **given):
         for name in given:
@@ -131,6 +135,8 @@ def write(bundle, task, pickle, options, compress=False):
         facts[_KEEP] = options.keep
     if options.keep and options.map_name:
         facts[_MAP] = options.map_name
+    if options.isolation is not None:
+        facts[_ISOLATED] = " ".join((_YES,) + tuple(options.isolation))
     if options.live:
         facts["live"] = "%d%s" % (options.live.period, _WITH_OUTPUT if options.live.output else "")
     members = {_ARGUMENTS: pickle}
@@ -229,6 +235,7 @@ def _options_in_facts(facts):
         timeout=_positive(float, facts.get(_TIMEOUT, "")),
         keep=facts.get(_KEEP, ""),
         map_name=facts.get(_MAP, ""),
+        isolation=tuple(facts[_ISOLATED].split()[1:]) if _ISOLATED in facts else None,
     )
 
 

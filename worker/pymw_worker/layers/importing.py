@@ -7,7 +7,6 @@ import sys
 from pymw_worker import names
 
 PACKAGES, COMMANDS = "lib", "Scripts" if os.name == "nt" else "bin"  # folders of a layer
-PYTHON_VARIABLE = "PYMW_PYTHON"  # the program that a layer's commands start
 
 
 def begin():
@@ -28,4 +27,4 @@ def begin():
         commands.append(os.path.join(home, "Library", "bin"))
     os.environ["PATH"] = os.pathsep.join(commands + [os.environ.get("PATH") or os.defpath])
     os.environ["PYTHONPATH"] = os.pathsep.join(packages)
-    os.environ[PYTHON_VARIABLE] = sys.executable
+    os.environ[names.PYTHON_VARIABLE] = sys.executable

@@ -47,6 +47,13 @@ _FIXED = {
     "GIT_ATTR_NOSYSTEM": "1",
 }
 
+# With the network, libraries would report to their makers from a volunteer's computer.
+_NO_TELEMETRY = {
+    "DO_NOT_TRACK": "1",
+    "HF_HUB_DISABLE_TELEMETRY": "1",
+    "ORT_DISABLE_TELEMETRY": "1",  # onnxruntime's
+}
+
 # The task's tools must read text as the task does: in the locale C, `grep -i` and `wc -m` know only ASCII.
 _UTF8_LETTERS = "UTF-8" if sys.platform == "darwin" else "C.UTF-8"
 
@@ -127,6 +134,11 @@ def resident_command():
     return [sys.executable, "-c", _BOOT_RESIDENT, archive()]
 
 
+def is_embedded():
+    """Return whether this is the Python of an app version, which the launcher starts with -s."""
+    return bool(getattr(getattr(sys, "flags", None), "no_user_site", 0))
+
+
 def archive():
     """Return the absolute path of the worker archive, or of the folder, that this module comes from."""
     return os.path.dirname(os.path.dirname(os.path.abspath(pymw_worker.__file__)))
@@ -150,6 +162,7 @@ def variables(inherited, slot, scratch, has_client, processors):
         result[name] = scratch
     if has_client:
         result.update(_FIXED)
+        result.update(_NO_TELEMETRY)
         if _lacks_utf8_names():
             result["LC_ALL"] = "C.UTF-8"
         elif os.name == "posix" and sys.version_info >= (3, 7):
@@ -197,7 +210,7 @@ def common_variables(inherited, has_client):
         if not is_excluded and (not has_client or (name.upper() + "=").startswith(_NEEDED)):
             result[name] = value
     # This is why the task's Python is started without -E, which would ignore these as well.
-    if getattr(getattr(sys, "flags", None), "no_user_site", 0):
+    if is_embedded():
         result["PYTHONNOUSERSITE"] = "1"  # an embedded Python uses only its own packages
     result["PYTHONHASHSEED"] = "0"  # replicas must iterate over sets in the same order
     result["PYTHONIOENCODING"] = "utf-8:backslashreplace"  # a volunteer's locale must not make print fail

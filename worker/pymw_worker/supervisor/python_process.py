@@ -9,10 +9,13 @@ from pymw_worker.errors import Unloadable
 from pymw_worker.formats import outcome
 from pymw_worker.formats.arguments import Treatment
 from pymw_worker.supervisor import decoys, environment, portable, recorder, workspace
+from pymw_worker.system import platforms
 
 # The supervisor and task_process/ act on some of these for every runner.
 TREATMENT = Treatment(
-    implements="network agreement live outputs most most_returned timeout gpu keep map_name wish".split(),
+    implements=(
+        "network agreement live outputs most most_returned timeout gpu keep map_name wish isolation".split()
+    ),
     refuses={},
     ignores={"run": "it is only a name, which the check of signatures compares"},
 )
@@ -112,6 +115,8 @@ class PythonProcess(object):
             if self._layers.is_unpacking:
                 return layers.unpack(self._files.task_folder, variables)
             launch.layers, launch.python = layers.paths(), layers.command()
+        if launch.python is None and self._hides_packages():
+            launch.python = [sys.executable, "-S"]  # task_process/isolation.py does the rest
         if names.CARD_VARIABLE in variables:
             launch.python = self._python_for_drivers(launch.python, variables)
         if self._options.path and not self._slot.has_client:  # a server writes the command line
@@ -121,6 +126,14 @@ class PythonProcess(object):
             variables.update(portable.variables(environment.THREAD_VARIABLES))
             launch.start, launch.may_fork = environment.Starter().start, False
         return self._start_task(launch, bundle, arguments)
+
+    def _hides_packages(self):
+        """Return whether this Python may have the volunteer's packages, and the task must not see them."""
+        exceptions = self._worker_options.isolation
+        if exceptions is None or sys.version_info < (3,) or environment.is_embedded():
+            return False
+        # By system, because the launcher of a 32-bit app version may have chosen a 64-bit Python.
+        return self._layers.chosen is not None or not platforms.has_this_system(exceptions)
 
     def _start_task(self, launch, bundle, arguments):
         data = [(name, self._slot.resolve(source)) for name, source in self._options.data]

@@ -31,6 +31,7 @@ TREATMENT = Treatment(
         "run": "it is only a name, which the check of signatures compares",
         "most": "the runtime limits a task's files itself, by the client's bound",
         "keep": "it only permits a kept process, and a snapshot holds one job",
+        "isolation": "the runtime sees no packages of the computer",
         "map_name": "it only chooses a kept process",
     },
 )

@@ -40,6 +40,11 @@ def here():
     return name_of(_SYSTEMS.get(sys.platform, sys.platform), bits, machine())
 
 
+def has_this_system(names):
+    """Return whether one of these platforms has the system of the running Python, with any processor."""
+    return _SYSTEMS.get(sys.platform) in [TABLE[name][0] for name in names if name in TABLE]
+
+
 def name_of(system, bits, processor):
     """Return BOINC's name of a platform. An unknown one is described in words, and never guessed."""
     for name, (its_system, its_bits, machines) in TABLE.items():

@@ -9,7 +9,7 @@ from pymw_worker.boinc import init_data
 from pymw_worker.errors import FormatError
 from pymw_worker.formats import arguments
 from pymw_worker.system import durable
-from pymw_worker.task_process import file_limit, in_wasi
+from pymw_worker.task_process import file_limit, in_wasi, isolation
 
 try:
     import resource
@@ -63,12 +63,12 @@ def enter(paths, worker_options):
 
 
 def use_own_packages():
-    """Limit an embedded Python to its own packages.
+    """Limit an embedded or isolated Python to its own folders.
 
     On Windows Python also looks in the folders that other programs have registered for its version.
     """
-    if os.name == "nt" and getattr(getattr(sys, "flags", None), "no_user_site", 0):
-        own = os.path.join(sys.prefix, "")
+    if os.name == "nt" and (isolation.IS_ON or getattr(getattr(sys, "flags", None), "no_user_site", 0)):
+        own = os.path.join(getattr(sys, "base_prefix", sys.prefix), "")
         sys.path[1:] = [path for path in sys.path[1:] if os.path.join(path, "").startswith(own)]
 
 

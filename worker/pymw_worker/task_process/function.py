@@ -10,7 +10,7 @@ from pymw_worker.errors import FormatError, ModuleMissing, Unloadable
 from pymw_worker.formats import bundle
 from pymw_worker.pickling import molecules
 from pymw_worker.system import durable, paths
-from pymw_worker.task_process import in_wasi, leaving, left_files, lookups, shared_disk
+from pymw_worker.task_process import in_wasi, isolation, leaving, left_files, lookups, shared_disk
 from pymw_worker.task_process.loading import Loader
 
 _loaders = []  # that of the task's program
@@ -165,6 +165,7 @@ def load_names(bundle_path, arguments_path, namespace):
     task_arguments, wish = _read_arguments(arguments_path, [code.digest])
     if wish:
         shared_disk.find_modules_in_place(wish, code)
+    isolation.add_builtins()
     lookups.begin()
     load_names_of(code, task_arguments.pickle, namespace)
 

@@ -15,7 +15,7 @@ from pymw_worker.errors import FormatError, Unloadable, Unreturnable
 from pymw_worker.formats import arguments, outcome
 from pymw_worker.system import durable
 from pymw_worker.task_api import progress_file, task_files
-from pymw_worker.task_process import confinement, disk_use, findings, leaving, self_check
+from pymw_worker.task_process import confinement, disk_use, findings, isolation, leaving, self_check
 
 MAX_TRACEBACK = 1 << 18  # bytes
 _LOADING_NEEDS_NETWORK = "the function or its arguments cannot be loaded without a download or a server: %s"
@@ -154,6 +154,7 @@ def _run(load, bundle_path, arguments_path, slot, folder, worker_options):
         # First, because a function that is loaded counts each file outside its slot as one that it lacks.
         worker_options = worker_options or arguments.read_options(arguments_path)
         disk_use.begin_job(worker_options, slot, folder)
+        isolation.begin_job(slot)
         called, args, kwargs = load(bundle_path, arguments_path, folder)
         reports.begin(worker_options.live and slot)
     except MemoryError:

@@ -345,6 +345,7 @@ class JobMaker:
             keep=batch_of(name) if self._may_keep_process(task, demand) else "",
             map_name=task.work.map_name,
             wish=shared_disk.wish(task, data_names),
+            isolation=self.environments.isolation(bundle, task.options, calls_of(task)),
         )
         return Job(
             name=name,

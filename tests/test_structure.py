@@ -277,7 +277,6 @@ def test_files_are_renamed_with_durable_rename() -> None:
         "pymw_packager.locks",  # the same
         "pymw_worker.files.parcels",  # only on workers that lack durable.rename
         "pymw_worker.system.durable",
-        "pymw_worker.windows.sandbox",  # probes the sandbox's rights
     ]
 
 

@@ -8,7 +8,8 @@ As on a real server, the feeder keeps copies of 100 jobs, each until a computer 
 appears, and refills its slots from the rest of its last query, however old; it reads app versions only
 at its start and after reread_db, and exits if there are more than ten applications; a computer fits by its
 memory, its disk and the platforms of the job's application; a version is not sent if plan_class_spec.xml
-lacks its plan class; cancelling frees no slot; and variants crash it all.
+lacks its plan class, a higher one exists, or its max_core_version is set; any other version gets any job,
+whatever its release; cancelling frees no slot; and variants crash it all.
 """
 
 from __future__ import annotations
@@ -204,12 +205,16 @@ class FakeServer:
             self._fill_slots()
 
     def _read_versions(self) -> list[tuple[Any, ...]]:
-        """Return the application and the plan class of each app version for these computers."""
+        """Return the application, plan class and id of each app version that these computers may get."""
         apps = self._database.rows("SELECT id FROM app WHERE deprecated = 0")
         assert len(apps) <= _MOST_APPS, "the feeder exits: too many applications"
         return self._database.rows(
-            "SELECT v.appid, v.plan_class FROM app_version v JOIN platform p ON p.id = v.platformid"
-            " JOIN app a ON a.id = v.appid WHERE v.deprecated = 0 AND a.deprecated = 0 AND p.name LIKE %s",
+            "SELECT v.appid, v.plan_class, v.id FROM app_version v JOIN platform p ON p.id = v.platformid"
+            " JOIN app a ON a.id = v.appid WHERE v.deprecated = 0 AND a.deprecated = 0 AND p.name LIKE %s"
+            " AND v.max_core_version = 0 AND NOT EXISTS (SELECT 1 FROM app_version higher"
+            " WHERE (higher.appid, higher.platformid, higher.plan_class)"
+            " = (v.appid, v.platformid, v.plan_class)"
+            " AND higher.deprecated = 0 AND higher.version_num > v.version_num) ORDER BY v.id DESC",
             (self._platform,),
         )
 
@@ -250,13 +255,15 @@ class FakeServer:
             self._send(computer)
 
     def _send(self, computer: Computer) -> None:
-        apps = {app for app, plan_class in self._versions if self._knows(plan_class)}
+        # The oldest version wins: BOINC prefers the one that has proven fast.
+        apps = {app: version for app, plan_class, version in self._versions if self._knows(plan_class)}
         for result, slotted in list(self._feeder.items()):
             if slotted.app in apps and slotted.memory <= MEMORY and slotted.disk <= DISK:
                 del self._feeder[result]
                 if self._database.change(
-                    "UPDATE result SET server_state = %s, hostid = %s WHERE id = %s AND server_state = %s",
-                    (IN_PROGRESS, computer.number, result, UNSENT),
+                    "UPDATE result SET server_state = %s, hostid = %s, app_version_id = %s"
+                    " WHERE id = %s AND server_state = %s",
+                    (IN_PROGRESS, computer.number, apps[slotted.app], result, UNSENT),
                 ):
                     computer.begin(slotted.result, slotted.xml_doc.decode())
                     return

@@ -10,6 +10,8 @@ from pathlib import Path
 from typing import Any
 from xml.sax.saxutils import escape
 
+from pymw_packager.names import HASH_DIGITS
+from pymw_packager.releases import CURRENT
 from pymw_server.stock.database import Database
 from pymw_server.stock.home import DatabaseAccess, ServerHome
 from pymw_server.stock.task_folder import TaskFolder
@@ -104,7 +106,16 @@ class StockProject:
         self.database = Database(access)
         self.app = self.insert("app", name="pymw")
         platform = self.insert("platform", name="windows_intelx86")
-        self.app_version = self.insert("app_version", appid=self.app, version_num=100, platformid=platform)
+        self.app_version = self.add_version(platform, 100)
+
+    def add_version(self, platform: int, number: int, release: object = CURRENT, **columns: Any) -> int:
+        """Add an app version, as update_versions does; returns its id. Before 2.0, `release` is None."""
+        worker = f"pymw_worker_{f'{release}_' if release else ''}{'0' * HASH_DIGITS}.zip"
+        document = (
+            f"<app_version>\n<file_ref>\n<file_name>{worker}</file_name>\n</file_ref>\n</app_version>\n"
+        )
+        columns = {"appid": self.app, "xml_doc": document, **columns}
+        return self.insert("app_version", platformid=platform, version_num=number, **columns)
 
     def insert(self, table: str, **columns: Any) -> int:
         """Insert a row; returns its id."""

@@ -20,7 +20,7 @@ import pymw
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from pymw.boinc.protocol import job_names, layer_list, project_facts, project_status
+from pymw.boinc.protocol import job_names, layer_list, project_status
 from pymw.boinc.protocol.backend import Job
 from pymw.boinc.protocol.job_defaults import Demand
 from pymw.boinc.protocol.jobs import Input
@@ -32,14 +32,14 @@ from pymw.interfaces.boinc.platform_limits import PlatformLimits
 from pymw.tasks.options import Options
 from pymw_packager.client_process import dies_with_us
 from pymw_packager.layers.targets import Target
-from pymw_server.stock import applications, computers, feeder, jobs_table, plan_classes, scheduler, variants
+from pymw_server.stock import applications, computers, feeder, jobs_table, plan_classes
 from pymw_server.stock.assimilator.conventions import Log
 from pymw_server.stock.assimilator.upkeep import Upkeep
 from pymw_server.stock.backend import ServerBackend
 from pymw_server.stock.database import Database
 from pymw_server.stock.layers import documents
 from pymw_server.stock.layers.binding import Binding
-from pymw_server.stock.setup import platform_apps
+from pymw_server.stock.setup import old_variants, platform_apps
 
 from tests.layers.index import as_only_index
 from tests.stock import certificates
@@ -56,7 +56,7 @@ HOSTS = {
     LINUX: {"os_name": "Linux Debian", "p_vendor": "GenuineIntel"},
     WINDOWS: {"os_name": "Microsoft Windows 7", "os_version": "Home Premium x86 Edition"},
 }
-VARIANTS = f"{variants.PREFIX}{'0' * 24}"
+VARIANTS = f"{old_variants.PREFIX}{'0' * 24}"
 
 
 def version_of_fitter() -> str:
@@ -71,8 +71,6 @@ def test_a_task_gets_the_packages_for_its_computer(
     fresh_project.setup("-p", tmp_path / "tasks", "--unsigned", *QUICK)
     home = fresh_project.home
     assert not (home.folder / plan_classes.NAME).exists()
-    # Programs of 1.1.0 read these, and must go without layers.
-    assert {target.takes_layers for target in project_facts.read(home.facts).targets} == {False}
     install_create_work(home)
     fresh_project.database.change(
         "INSERT INTO host (rpc_time, os_name, p_vendor) VALUES (UNIX_TIMESTAMP(), 'Linux', 'AuthenticAMD')"
@@ -99,7 +97,7 @@ def test_a_task_gets_the_packages_for_its_computer(
 def offer_layers(project: StockProject) -> platform_apps.Choice:
     """Give the project versions for both platforms, and applications for them as far as there is room."""
     if not project.database.rows("SELECT id FROM platform WHERE name = %s", (LINUX,)):
-        project.insert("app_version", appid=project.app, platformid=project.insert("platform", name=LINUX))
+        project.add_version(project.insert("platform", name=LINUX), 0)
     choice = platform_apps.choose(project.database, HOSTS, ["pymw"])
     platform_apps.offer(project.database, choice.chosen)
     names = tuple(candidate.name for candidate in choice.chosen)
@@ -207,11 +205,6 @@ def test_maps_are_sized_for_the_processors_of_a_small_project(
     project.database.change("UPDATE host SET p_ncpus = 64")
     look_after(project)
     assert backend.processors() == 0
-
-
-def test_the_status_of_an_earlier_assimilator_is_read() -> None:
-    earlier = {"format": 1, "time": 5.0, "platforms": [LINUX], "problem": "", "stuck": {}, "note": ""}
-    assert project_status.parse(json.dumps(earlier).encode()) == project_status.Status(5.0, (LINUX,))
 
 
 def test_jobs_follow_the_computers_with_only_their_layers(
@@ -580,7 +573,7 @@ def test_programs_learn_of_every_lost_plan_class(project: StockProject, backend:
 def add_variants(project: StockProject) -> Path:
     """Write what PyMW 1.1.0 has written for a job with a layer for Linux."""
     info, reference = documents.describe(project.home, stage(project, b"layer"), LINUX)
-    folder = project.home.folder / variants.FOLDER / VARIANTS
+    folder = project.home.folder / old_variants.FOLDER / VARIANTS
     (folder / f"pymw_on_{LINUX}").mkdir(parents=True)
     variant = {"file_infos": info, "file_refs": reference}
     (folder / f"pymw_on_{LINUX}" / "variant.json").write_text(json.dumps(variant))
@@ -589,7 +582,6 @@ def add_variants(project: StockProject) -> Path:
     plan_classes.add(project.home.folder, {f"pymw_on_{LINUX}": {"os_regex": "libc"}})
     facts = json.loads(project.home.facts.read_bytes())
     project.home.facts.write_text(json.dumps({**facts, "variants": True}))
-    (project.tasks.create("pymw_old").folder / "bundles" / VARIANTS).touch()
     add_old_job(project, "pymw_old_1")
     return folder
 
@@ -599,16 +591,11 @@ def add_old_job(project: StockProject, name: str) -> None:
     project.insert("workunit", name=name, appid=project.app, xml_doc=document)
 
 
-@pytest.mark.parametrize("replies", [False, True])
-def test_variants_stay_only_for_their_jobs_and_a_scheduler_that_replies(
-    project: StockProject, monkeypatch: pytest.MonkeyPatch, replies: bool
-) -> None:
+def test_the_plan_classes_of_variants_go_with_their_file(project: StockProject) -> None:
     folder = add_variants(project)
-    monkeypatch.setattr(scheduler, "probe", lambda _: scheduler.Health(replies))
-    look_after(project)
-    assert not variants.are_offered(project.home) and folder.exists() == replies
-    project.database.change("UPDATE workunit SET assimilate_state = 2")
-    look_after(project)
+    assert old_variants.are_present(project.home)
+    old_variants.remove(project.home, project.database)
+    assert not old_variants.are_present(project.home)
     assert [path.name for path in folder.parent.iterdir()] == ["theirs"]
     assert not (project.home.folder / plan_classes.NAME).exists()
 
@@ -618,8 +605,9 @@ def test_jobs_with_variants_keep_their_layers(project: StockProject) -> None:
     attach(project, LINUX)
     plan_classes.add(project.home.folder, {"mt": {}})
     folder = add_variants(project)
-    assert look_after(project) and not folder.exists()
     add_old_job(project, "pymw_old_2")
+    old_variants.remove(project.home, project.database)
+    assert not folder.exists()
     look_after(project)
     assert bound(project) == [(f"pymw_on_{LINUX}", [LINUX])] * 2
     assert not project.database.rows("SELECT id FROM workunit WHERE LOCATE('buda', xml_doc)")

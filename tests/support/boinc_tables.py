@@ -11,7 +11,7 @@ _NUMBERS = {
         create_time min_version deprecated target_nresults n_size_classes homogeneous_redundancy
         homogeneous_app_version
     """,
-    "app_version": "create_time appid version_num platformid deprecated",
+    "app_version": "create_time appid version_num platformid deprecated max_core_version",
     "host": "create_time userid rpc_seqno rpc_time p_ncpus",
     "host_app_version": "host_id app_version_id max_jobs_per_day n_jobs_today",
     "user": "create_time teamid",

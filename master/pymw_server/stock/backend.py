@@ -15,12 +15,13 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from pymw.boinc.protocol import project_facts, project_status
+from pymw.boinc.protocol import project_facts
 from pymw.boinc.protocol.abilities import Overview
 from pymw.boinc.protocol.backend import DescribedBackend, FinishedJob, Job
 from pymw.boinc.protocol.job_defaults import Demand
 from pymw.boinc.protocol.job_names import batch_of
 from pymw.boinc.protocol.layer_list import LAYERS_APP
+from pymw.boinc.protocol.project_releases import ProjectReleases
 from pymw.boinc.protocol.project_status import Status
 from pymw.boinc.protocol.task_messages import TaskMessages
 from pymw.boinc.protocol.waiting_reasons import Reason
@@ -28,6 +29,7 @@ from pymw.errors import ProjectError, PyMWError
 from pymw.system import files
 from pymw_packager.names import APP
 from pymw_packager.plurals import counted
+from pymw_packager.releases import CURRENT
 from pymw_packager.warn_once import WarnOnce
 
 from pymw_server.protocol import waiting_causes
@@ -122,6 +124,12 @@ class ServerBackend(DescribedBackend):
             elif not tools.may_work_later(output) or time.monotonic() > end:
                 self._staging.created(batch, [job.name for job in missing])
                 raise ProjectError(f"BOINC's create_work made no workunit {missing[0].name}: {output}")
+
+    def releases(self) -> ProjectReleases:
+        """Read pymw.json again if an upgrade has changed it: a program may be waiting for that."""
+        if self._facts.release < CURRENT:
+            self._facts = project_facts.read(self._home.facts)
+        return super().releases()
 
     def packaging_command(self) -> str:
         return self._home.setup_command("--upgrade", *self._facts.trust_options)
@@ -257,10 +265,7 @@ class ServerBackend(DescribedBackend):
         self._table.close()
 
     def _status(self) -> Status:
-        try:
-            return project_status.parse(self._home.facts.with_name(project_status.FILE).read_bytes())
-        except OSError:
-            return Status()
+        return self._home.read_status()
 
     def _line(self, job: Job, batch: str) -> bytes:
         """Write the line for create_work."""

@@ -14,7 +14,9 @@ from pathlib import Path
 
 from pymw.boinc.protocol.job_names import CARD_APP
 from pymw.errors import ProjectError
+from pymw.system import files
 from pymw_packager.names import APP
+from pymw_packager.releases import CURRENT
 
 from pymw_server.stock import maintenance, tools
 from pymw_server.stock.home import (
@@ -312,6 +314,7 @@ def _stop_and_start(home: ServerHome) -> None:
     tools.run(home.folder, "stop")
     # Under Python 3, bin/stop does not wait for them, and bin/start skips those that are still running.
     slow = _wait_for_end(pids, STOP_SECONDS)
+    remove_outdated_status(home)
     _, output = tools.run(home.folder, "start")
     if slow:  # meanwhile the others are running again
         slow = _wait_for_end(slow, _FINISHING)
@@ -329,6 +332,14 @@ def _stop_and_start(home: ServerHome) -> None:
             f"the project runs, but the daemon with process id {slow[0]} still finishes its work: run "
             "bin/start when it has ended"
         )
+
+
+def remove_outdated_status(home: ServerHome) -> None:
+    """Remove the status of an earlier assimilator that has ended: programs take it to run for minutes."""
+    is_running = any(each.pid for each in local_daemons(home) if is_assimilator(each.daemon.command))
+    if not is_running and home.read_status().release < CURRENT:
+        with files.error_context(home.status, "removed"):
+            home.status.unlink(missing_ok=True)
 
 
 def _wait_for_feeder(home: ServerHome) -> None:

@@ -19,6 +19,7 @@ from pymw.system.files import error_context
 from pymw_server.stock import applications, plan_classes
 from pymw_server.stock.database import Database
 from pymw_server.stock.home import ServerHome
+from pymw_server.stock.outdated_versions import BLOCKED
 
 _GRACE = 60  # seconds after which the feeder has surely read a job, if it has room
 _COMMENT = re.compile(r"<!--.*?-->", re.DOTALL)
@@ -42,9 +43,10 @@ ORDER BY r.id LIMIT %s"""
 _HAVE_UNSENT = f"""
 SELECT 1 FROM app a JOIN result r ON r.appid = a.id AND r.server_state = {State.UNSENT:d}
 WHERE a.name IN %s LIMIT 1"""
-_VERSIONS = """
+_VERSIONS = f"""
 SELECT DISTINCT a.name, v.plan_class FROM app_version v JOIN app a ON a.id = v.appid
-WHERE v.deprecated = 0 AND a.deprecated = 0 ORDER BY a.name, v.plan_class"""
+WHERE v.deprecated = 0 AND a.deprecated = 0 AND v.max_core_version <> {BLOCKED}
+ORDER BY a.name, v.plan_class"""
 
 
 class _Unsent(NamedTuple):
@@ -185,7 +187,7 @@ class _Causes:
         """Return why no computer gets a result; "" if one may."""
         if result.app not in self._sendable:
             lost = [each for each in self._lost if each.app == result.app]
-            return describe(lost) or f"the application {result.app} has no version"
+            return describe(lost) or f"the application {result.app} has no version that it may send"
         if cause := shortage(result.memory, result.disk, self._memory, self._disk):
             return cause
         if result.app not in self._busy_apps and (self._last_idle_request or 0) > result.since + _GRACE:

@@ -14,6 +14,7 @@ from collections.abc import Container
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from pymw.boinc.protocol import project_status
 from pymw.boinc.protocol.job_names import CARD_APP
 from pymw.errors import ProjectError
 from pymw.system import files
@@ -234,6 +235,18 @@ class ServerHome:
     def facts(self) -> Path:
         """Return the public file that says what pymw_setup installed (boinc/protocol/project_facts.py)."""
         return self.folder / "html" / "user" / "pymw.json"
+
+    @property
+    def status(self) -> Path:
+        """Return the public file in which the assimilator describes the project's state."""
+        return self.facts.with_name(project_status.FILE)
+
+    def read_status(self) -> project_status.Status:
+        """Return what the assimilator has published last; a stale status if there is none."""
+        try:
+            return project_status.parse(self.status.read_bytes())
+        except OSError:
+            return project_status.Status()
 
 
 def _text(element: ET.Element, name: str) -> str:

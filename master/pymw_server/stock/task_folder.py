@@ -52,7 +52,7 @@ _FIELDS: dict[str, Any] = {
     "by": dict,
 }
 
-MESSAGES = "said"  # running daemons and programs of earlier releases use this name
+MESSAGES = "said"
 
 
 @dataclass
@@ -158,7 +158,6 @@ class BatchFolder:
         for name, suffix in (("result", RESULT), ("log", LOG)):
             fields[name] = self.file(job, suffix) if fields[name] else None
         disagreeing = () if fields["result"] else self.replicas(job)
-        # Not in the journal: older programs reject lines with unknown fields.
         files = self.file(job, FILES)
         return FinishedJob(**fields, disagreeing=disagreeing, files=files if files.exists() else None)
 

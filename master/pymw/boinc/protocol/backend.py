@@ -364,7 +364,11 @@ class DescribedBackend(Backend):
         return tuple(bytes.fromhex(key) for key in self._facts.task_keys), None
 
     def releases(self) -> ProjectReleases:
-        return ProjectReleases(self._facts.release, self._facts.app_releases)
+        """A stock server is as old as the older of its setup and its running assimilator."""
+        facts = self._facts
+        if self.is_embedded or (status := self._status()).is_stale():
+            return ProjectReleases(facts.release, facts.app_releases)
+        return ProjectReleases(min(facts.release, status.release), status.app_releases or facts.app_releases)
 
     def can_agree(self, agreement: Agreement) -> bool:
         return kind_of(agreement) in (BITWISE, PORTABLE, *self._facts.agreements)

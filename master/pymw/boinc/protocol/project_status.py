@@ -11,7 +11,10 @@ import time
 from collections.abc import Mapping
 from dataclasses import asdict, dataclass, field, replace
 
+from pymw_packager import releases
+
 from pymw.boinc.protocol.job_names import batch_of
+from pymw.boinc.protocol.project_releases import parse_app_releases
 from pymw.boinc.protocol.waiting_reasons import SENT, Reason
 from pymw.terminal import in_a_line
 
@@ -20,8 +23,8 @@ FORMAT = 1
 _STALE = 600.0  # seconds; generous, because the clocks of the program and the server may differ
 _LONGEST = 500  # characters of a sentence
 _NO_DAEMON = (
-    "the project's pymw_assimilator is not running, or was not restarted after an upgrade: run "
-    "`pymw_setup --restart` in the project's directory on its server"
+    "the project's pymw_assimilator is not running: run `pymw_setup --restart` in the project's "
+    "directory on its server"
 )
 
 
@@ -39,6 +42,8 @@ class Status:
         processors: of all computers that have asked in the last day; 0 if unknown.
         confirmed: the platforms that a computer of the last day is sure to run; `platforms` has guesses, too.
         stopped: why no job can end, not even one that a computer has had, in a sentence; "" if jobs can.
+        release: that of the assimilator, which stays old after an upgrade until it is restarted.
+        app_releases: as in pymw.json, but with the versions that the owner has added since.
     """
 
     time: float = 0.0
@@ -50,6 +55,8 @@ class Status:
     processors: int = 0
     confirmed: tuple[str, ...] = ()
     stopped: str = ""
+    release: releases.Release = releases.CURRENT
+    app_releases: Mapping[str, releases.Release] = field(default_factory=dict)
 
     def is_stale(self) -> bool:
         """Return whether the assimilator has stopped renewing it."""
@@ -57,7 +64,9 @@ class Status:
 
     def data(self) -> bytes:
         """Return the content of the file."""
-        return json.dumps({"format": FORMAT, **asdict(self)}).encode("ascii")
+        content = {"format": FORMAT, **asdict(self), "release": str(self.release)}
+        content["app_releases"] = {folder: str(release) for folder, release in self.app_releases.items()}
+        return json.dumps(content).encode("ascii")
 
     def explain(self, job: str, reason: Reason, is_expected: bool) -> Reason:
         """Return a better reason for a job that seems only to be in the queue.
@@ -101,16 +110,20 @@ def parse(data: bytes) -> Status:
         content = json.loads(data)
         if content["format"] != FORMAT:
             return Status()
+        if "release" not in content:
+            return Status(float(content["time"]), release=releases.UNNAMED)
         return Status(
             float(content["time"]),
             tuple(map(_line, content["platforms"])),
             _line(content["problem"]),
             {job: _line(text) for job, text in content["stuck"].items()},
             _line(content["note"]),
-            int(content.get("idle", 0)),  # release 1.2.0 does not write these two
-            int(content.get("processors", 0)),
-            tuple(map(_line, content.get("confirmed", ()))),  # since release 1.6.0
-            _line(content.get("stopped", "")),  # likewise
+            int(content["idle"]),
+            int(content["processors"]),
+            tuple(map(_line, content["confirmed"])),
+            _line(content["stopped"]),
+            releases.parse(content["release"]),
+            parse_app_releases(content["app_releases"]),
         )
     except (ValueError, TypeError, KeyError, AttributeError, RecursionError, OverflowError):
         return Status()

@@ -1,4 +1,4 @@
-"""The daemon's work besides results: it binds jobs to platforms, frees the feeder, and publishes a status."""
+"""The daemon's work besides results: it binds jobs, blocks old versions, frees the feeder, and reports."""
 
 from __future__ import annotations
 
@@ -6,14 +6,15 @@ import time
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 
-from pymw.boinc.protocol import project_status
+from pymw.boinc.protocol import project_facts
 from pymw.boinc.protocol.layer_list import LAYERS_APP
 from pymw.boinc.protocol.project_status import Status
 from pymw.boinc.protocol.statuses import ErrorMask
 from pymw.errors import ProjectError
 from pymw.system import files
+from pymw_packager.releases import Release
 
-from pymw_server.stock import applications, feeder, scheduler, transitioner, variants
+from pymw_server.stock import applications, feeder, outdated_versions, scheduler, transitioner
 from pymw_server.stock.assimilator.conventions import Log
 from pymw_server.stock.assimilator.finished_workunits import FinishedWorkunit
 from pymw_server.stock.database import Database
@@ -72,11 +73,12 @@ class Upkeep:
         self._rereads = 0  # that the feeder still needs
         self._health = scheduler.Health()
         self._next_probe = 0.0
+        self._app_releases: dict[str, Release] = {}
         self._chores = [_Chore("Freeing the feeder", self._free_feeder, 0.0)]
         self._next_reread = 0.0
         if is_first:
             self._chores[:0] = [
-                _Chore("Removing variants", self._remove_variants, 2.0),
+                _Chore("Blocking outdated app versions", self._block_outdated, 1.0),
                 _Chore("Counting computers", self._binding.count_computers, 3.0),
                 _Chore("Finding held jobs", self._binding.sweep, 0.0, _SHORT_REST),
                 _Chore("Choosing platforms", self._bind, 0.0, _SHORT_REST),
@@ -109,8 +111,19 @@ class Upkeep:
         """Close the connection to the database. The next chore opens it again."""
         self._database.close()
 
-    def _remove_variants(self) -> None:
-        self._is_feeder_outdated |= variants.retire(self._home, self._database, is_binding=True)
+    def _block_outdated(self) -> None:
+        """Block the app versions that the owner has added with BOINC's own tools, if they are too old."""
+        versions = outdated_versions.read(self._database)
+        self._app_releases = outdated_versions.app_releases(versions)
+        if not self._home.facts.exists():
+            return
+        release = project_facts.read(self._home.facts).release
+        with files.error_context(self._home.facts, "read"):
+            last_setup = self._home.facts.stat().st_mtime
+        if outdated_versions.block(self._database, versions, release):
+            self._is_feeder_outdated = True
+            self._next_reread = 0.0
+        outdated_versions.take_back(self._database, versions, release, last_setup)
 
     def _bind(self) -> None:
         self._is_feeder_outdated |= self._binding.bind(feeder.slots_for_layers(self._home, self._database))
@@ -164,7 +177,8 @@ class Upkeep:
             processors=feeder.processors(self._database),
             confirmed=self._binding.confirmed_platforms(),
             stopped=stopped,
+            app_releases=self._app_releases,
         )
-        path = self._home.facts.with_name(project_status.FILE)
+        path = self._home.status
         with files.error_context(path, "written"):
             files.write(path, [status.data()], files.PUBLIC, sync=False)

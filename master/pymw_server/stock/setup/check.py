@@ -24,17 +24,20 @@ from pymw_packager.check import check as check_version
 from pymw_packager.errors import PackagerError
 from pymw_packager.names import APP, BROWSER_PAGE, WASI, folder_name, platform_of, version_text
 from pymw_packager.outdated import is_outdated
+from pymw_packager.releases import CURRENT
 from pymw_platforms import BROWSER
 
-from pymw_server.stock import daemons, feeder, plan_classes, scheduler, transitioner, variants
+from pymw_server.stock import daemons, feeder, plan_classes, scheduler, transitioner
 from pymw_server.stock.daemons import DaemonProcess, short_host
 from pymw_server.stock.database import Database
 from pymw_server.stock.home import ASSIMILATOR, ServerHome, is_assimilator
 from pymw_server.stock.setup import (
     batch_table,
+    old_variants,
     platform_apps,
     project_files,
     publishing,
+    release_findings,
     scheduling,
     scripts,
     uploads,
@@ -95,6 +98,7 @@ def check(home: ServerHome, task_dir: Path | None) -> Iterator[Finding]:
             of_layers = list(platform_apps.check(database, config, facts.layer_apps, bool(facts.targets)))
             lacks_defaults = bool(batch_table.missing_defaults(home, database))
             of_batches = list(batch_table.check_retired(home, database))
+            of_releases = list(release_findings.check(home, database, state))
             of_feeder = list(_errors_as_faults(_feeder(home, database)))
     except ProjectError as error:
         yield fault(str(error), "start it, and see db_host, db_user and db_passwd in config.xml")
@@ -105,6 +109,7 @@ def check(home: ServerHome, task_dir: Path | None) -> Iterator[Finding]:
     quorum = state.facts.min_quorum if state.facts else 1
     for findings in (
         _application(state),
+        iter(of_releases),
         _versions(home, state),
         _cards(home, cards),
         _facts(home, state),
@@ -224,9 +229,9 @@ def _keys(home: ServerHome) -> Iterator[Finding]:
 
 
 def _variants(home: ServerHome) -> Iterator[Finding]:
-    if variants.folders(home) or variants.are_offered(home):
+    if old_variants.are_present(home):
         yield repairable(
-            f"PyMW 1.1.0's variants in {variants.FOLDER} can crash the scheduler, and are still in use",
+            f"PyMW 1.1.0's variants in {old_variants.FOLDER} can crash the scheduler, and are still in use",
             "--upgrade",
             "--restart",
         )
@@ -264,7 +269,8 @@ def _versions(home: ServerHome, state: Installation) -> Iterator[Finding]:
         yield repairable(f"{state.unpublished}; give its upgrade the options that built it", "--upgrade")
     trusted = set(state.facts.task_keys) if state.facts else None
     for platform, version in sorted(current.items()):
-        yield _version(home, platform, version, trusted)
+        if version.release >= CURRENT:  # release_findings.py reports the others
+            yield _version(home, platform, version, trusted)
 
 
 def _version(home: ServerHome, platform: str, version: InstalledVersion, trusted: set[str] | None) -> Finding:

@@ -23,7 +23,7 @@ from pymw_worker.gpu.cards import OPENCL, TITLES
 from pymw_server.stock import daemons
 from pymw_server.stock.database import Database
 from pymw_server.stock.home import ServerHome
-from pymw_server.stock.setup import kept_options, preflight
+from pymw_server.stock.setup import kept_options, preflight, release_findings
 from pymw_server.stock.setup.installation import read_installation
 from pymw_server.stock.setup.plan import DEFAULT_PLATFORMS, NO_GPU, PYTHON, WINDOWS, Plan, make_plan
 from pymw_server.stock.setup.steps import Setup, Step
@@ -263,8 +263,18 @@ def _run(options: argparse.Namespace) -> int:
     if plan.mode == "folder" and state.unpublished:
         upgrade = home.setup_command("--upgrade", *(state.facts.trust_options if state.facts else ()))
         print(f"NOT PUBLISHED: {state.unpublished}; run `{upgrade}` with the options that built it")
+    _report_outdated(home)
     print(_what_next(ServerHome.open(home.folder)))
     return OK
+
+
+def _report_outdated(home: ServerHome) -> None:
+    with contextlib.closing(Database(home.database)) as database:
+        findings = list(release_findings.check(home, database, read_installation(home, database)))
+    for finding in findings:
+        from pymw_server.stock.setup.check import remedy  # noqa: PLC0415  slow to import
+
+        print(f"OUTDATED: {finding.text} (remedy: {remedy(home, finding)})")
 
 
 def _check(home: ServerHome, task_dir: Path | None) -> int:

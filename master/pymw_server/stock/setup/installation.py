@@ -10,7 +10,8 @@ from pymw.boinc.protocol import job_names, project_facts
 from pymw.boinc.protocol.project_facts import Facts
 from pymw.system.files import error_context
 from pymw_packager.errors import PackagerError
-from pymw_packager.names import APP, WASI, folder_name, normal_version, version_num, version_text
+from pymw_packager.names import APP, WASI, folder_name, normal_version, release_of, version_num, version_text
+from pymw_packager.releases import Release
 
 from pymw_server.stock.database import Database
 from pymw_server.stock.home import ServerHome
@@ -56,6 +57,11 @@ class InstalledVersion:
     files: frozenset[str]
     signed: bool
     downloads: tuple[Download, ...]
+
+    @property
+    def release(self) -> Release:
+        """Return the release of PyMW that has built it."""
+        return release_of(self.files)
 
 
 @dataclass(frozen=True)

@@ -26,21 +26,22 @@ from pymw_packager.names import (
     plan_class_of,
     platform_of,
     version_num,
-    version_text,
 )
 from pymw_packager.plurals import counted
 from pymw_packager.progress import Progress
 from pymw_packager.recipes import Recipe
+from pymw_packager.releases import CURRENT
 from pymw_platforms import BROWSER, Platform, all_platforms, load
 from pymw_worker.gpu.cards import OPENCL, WEBGPU
 
-from pymw_server.stock import applications, backups, daemons, plan_classes, tools, variants
+from pymw_server.stock import applications, backups, daemons, outdated_versions, plan_classes, tools
 from pymw_server.stock.database import Database
 from pymw_server.stock.home import AGREE, ASSIMILATOR, ServerHome
 from pymw_server.stock.setup import (
     batch_table,
     job_limit,
     kept_options,
+    old_variants,
     platform_apps,
     project_files,
     publishing,
@@ -98,6 +99,10 @@ class Setup:
         if plan.mode != "folder":
             unknown = [platform for platform in plan.platforms if platform.name not in state.platforms]
             self._project_changes = project_files.add_application(self.project, unknown, plan.apps)
+        # Only new app versions raise it: blocking all present ones would stop the jobs that wait.
+        self._release = (
+            min(state.facts.release, CURRENT) if state.facts and plan.mode == "folder" else CURRENT
+        )
         self._built: list[Platform] = []
         self._layer_apps: tuple[str, ...] = ()
 
@@ -105,8 +110,9 @@ class Setup:
         """Yield the steps in order."""
         plan = self._plan
         # First, because no task of any application is sent while they crash the scheduler.
-        if variants.are_present(self._home):
-            yield Step(f"the variants of PyMW 1.1.0 in {variants.FOLDER}", self._remove_variants)
+        if old_variants.are_present(self._home):
+            remove = partial(old_variants.remove, self._home, self._database)
+            yield Step(f"the variants of PyMW 1.1.0 in {old_variants.FOLDER}", remove)
         yield Step(f"the task directory {plan.task_dir}", self._make_task_dir)
         yield Step(
             "the directories for input files, for the project's group",
@@ -291,13 +297,6 @@ class Setup:
         new = plan_classes.add(self._home.folder, classes)
         return ", ".join(f"{name} {'added' if name in new else 'exists'}" for name in classes)
 
-    def _remove_variants(self) -> str:
-        if variants.retire(self._home, self._database, is_binding=False):
-            return "removed; their jobs continue when the daemons have been restarted"
-        if variants.folders(self._home):
-            return f"no longer offered; after a restart, {ASSIMILATOR} takes over their jobs and removes them"
-        return "removed"
-
     def _offer_layers(self) -> str:
         choice = platform_apps.choose(self._database, self._platforms_for_layers(), self._plan.apps)
         platform_apps.offer(self._database, choice.chosen)
@@ -309,8 +308,11 @@ class Setup:
         if any(changes):
             rewrite = backups.rewrite_again if self._config_changes else backups.rewrite
             rewrite(self._home.folder / "config.xml", config.data)
+        # Here, because the copies above may be outdated too, and before pymw.json lets programs submit.
+        versions = outdated_versions.read(self._database)
+        has_blocked = outdated_versions.block(self._database, versions, self._release)
         # Only now is it sure that the feeder has room for all that the earlier steps have added.
-        if self._plan.mode != "folder" or self._state.deprecated or any(changes):
+        if self._plan.mode != "folder" or self._state.deprecated or any(changes) or has_blocked:
             applications.tell_feeder(self._home)
         done = ", ".join(self._layer_apps) or "none"
         if choice.left_out:
@@ -319,20 +321,13 @@ class Setup:
         return done
 
     def _platforms_for_layers(self) -> list[str]:
-        """Return the platforms whose current app versions can unpack layers."""
+        """Return the known platforms whose current app versions are not outdated."""
         if self._plan.runtime:
             return []
-        platforms = []
         known = {platform.name for platform in all_platforms()}
-        for name, version in read_installation(self._home, self._database).current().items():
-            if platform_of(name) not in known:
-                continue
-            platform, number = load(platform_of(name)), version_text(version.version_num)
-            folder = self._home.folder / "apps" / APP / number / name
-            launcher = folder / launcher_name(number, platform, "")
-            if targets.read(platform.name, launcher, *sorted(folder.glob("*"))).takes_layers:
-                platforms.append(platform.name)
-        return platforms
+        versions = read_installation(self._home, self._database).current().values()
+        platforms = (platform_of(version.folder) for version in versions if version.release >= self._release)
+        return [name for name in platforms if name in known]
 
     def _put_browser_page(self) -> str:
         if BROWSER not in [platform.name for platform in self._built]:
@@ -394,7 +389,10 @@ class Setup:
             gpus=tuple(dict.fromkeys(["", plan.gpu, OPENCL, WEBGPU])) if plan.gpu else ("",),
             gpu_memory=gpu_memory if plan.gpu else None,
             layer_apps=self._layer_apps,
+            release=self._release,
+            app_releases=outdated_versions.app_releases(outdated_versions.read(self._database)),
         )
+        daemons.remove_outdated_status(self._home)
         if facts != kept:
             facts.write(path)
         if project_facts.read(path) != facts:
@@ -408,7 +406,8 @@ class Setup:
         The Pythons in versions with a runtime do not run tasks.
         """
         built = set(map(self._plan.folder_name, self._built))
-        if self._plan.runtime or self._state.current().keys() - self._other_classes(self._state) - built:
+        earlier = {name for name, version in self._state.current().items() if version.release >= CURRENT}
+        if self._plan.runtime or earlier - self._other_classes(self._state) - built:
             return (), ()
         folder = self._home.folder / "apps" / APP / self._plan.version
         try:

@@ -2,7 +2,7 @@
 
 Schedulers from 24 February to 15 August 2026 crash on such a folder, in every request of every application
 (BOINC's commit 90ad85c092 is the fix). A folder is rewritten as a list of layers with the same name, and its
-jobs become jobs with that list. So do those that a running program of 1.1.0 submits later.
+jobs become jobs with that list.
 """
 
 from __future__ import annotations
@@ -18,15 +18,13 @@ from pymw.boinc.protocol import layer_list, project_facts
 from pymw.boinc.protocol.job_names import CARD_APP
 from pymw.boinc.protocol.layer_list import ON, LayerList, ListedLayer
 from pymw.boinc.protocol.statuses import State
-from pymw.errors import ProjectError
 from pymw.system import files
 from pymw_packager.names import APP
 
-from pymw_server.stock import applications, plan_classes, scheduler
+from pymw_server.stock import applications, plan_classes
 from pymw_server.stock.database import Database
 from pymw_server.stock.home import APPS, ServerHome
 from pymw_server.stock.layers import documents
-from pymw_server.stock.task_folder import BUNDLES
 
 FOLDER = "buda_apps"
 PREFIX = f"{APP}_layers_"
@@ -49,12 +47,11 @@ class _Job(NamedTuple):
     folder: str
 
 
-def folders(home: ServerHome) -> list[Path]:
-    """Return the folders of variants that PyMW has written."""
+def _folders(home: ServerHome) -> list[Path]:
     return sorted((home.folder / FOLDER).glob(f"{PREFIX}*"))
 
 
-def are_offered(home: ServerHome) -> bool:
+def _are_offered(home: ServerHome) -> bool:
     """Return whether pymw.json tells programs of 1.1.0 to write variants."""
     try:
         return b'"variants"' in home.facts.read_bytes()
@@ -64,51 +61,24 @@ def are_offered(home: ServerHome) -> bool:
 
 def are_present(home: ServerHome) -> bool:
     """Return whether a project has variants, offers them, or has their plan classes. Raises ProjectError."""
-    return bool(are_offered(home) or folders(home) or plan_classes.matching(home.folder, _PLAN_CLASS))
+    return bool(_are_offered(home) or _folders(home) or plan_classes.matching(home.folder, _PLAN_CLASS))
 
 
-def retire(home: ServerHome, database: Database, is_binding: bool) -> bool:
-    """Stop offering variants, and remove all that can go; return whether jobs have changed.
-
-    Raises ProjectError.
-
-    Args:
-        home, database: the project's.
-        is_binding: whether the caller gives jobs their platforms. Until that is possible, variants stay for
-            their jobs, but only while the scheduler is seen to reply: its files don't tell its date.
-    """
-    if are_offered(home):
+def remove(home: ServerHome, database: Database) -> str:
+    """Remove the variants, convert their jobs, and describe the outcome. Raises ProjectError."""
+    if _are_offered(home):
         project_facts.read(home.facts).write(home.facts)
-    present = folders(home)
-    jobs = list(_jobs(database)) if present or _has_old_programs(home) else []
-    needed = _still_needed(home, database, jobs, is_binding) & {folder.name for folder in present}
-    for folder in present:
-        # A program writes desc.json last, and fails if its folder disappears before.
-        is_being_written = is_binding and not (folder / "desc.json").exists()
-        if folder.name not in needed and not is_being_written:
-            _replace_by_list(home, folder)
-    converted = [job for job in jobs if job.folder not in needed and home.in_download(job.folder).exists()]
-    for job in converted:
+    for folder in _folders(home):
+        _write_list(home, folder)
+    jobs = [job for job in _jobs(database) if home.in_download(job.folder).exists()]
+    for job in jobs:
         _convert(home, database, *job)
-    if not folders(home):
-        plan_classes.remove(home.folder, plan_classes.matching(home.folder, _PLAN_CLASS))
-    return bool(converted)
-
-
-def _still_needed(home: ServerHome, database: Database, jobs: list[_Job], is_binding: bool) -> set[str]:
-    """Return the names of the variants' folders without which jobs could not be sent."""
-    can_bind = is_binding and any(map(applications.is_platform_app, applications.offered(database)))
-    if jobs and not can_bind and scheduler.probe(home).replies:
-        return {job.folder for job in jobs}
-    return set()
-
-
-def _has_old_programs(home: ServerHome) -> bool:
-    """Return whether a batch of 1.1.0 has used variants; its program may submit more such jobs."""
-    try:
-        return any(home.task_dir.glob(f"[!.]*/{BUNDLES}/{PREFIX}*"))
-    except ProjectError:
-        return False
+    # Last, so that the next setup continues after an interruption.
+    for folder in _folders(home):
+        with files.error_context(folder, "removed"):
+            shutil.rmtree(folder)
+    plan_classes.remove(home.folder, plan_classes.matching(home.folder, _PLAN_CLASS))
+    return "removed; their jobs continue when the daemons have been restarted" if jobs else "removed"
 
 
 def _jobs(database: Database) -> Iterator[_Job]:
@@ -119,7 +89,7 @@ def _jobs(database: Database) -> Iterator[_Job]:
             yield _Job(workunit, document, name[1])
 
 
-def _replace_by_list(home: ServerHome, folder: Path) -> None:
+def _write_list(home: ServerHome, folder: Path) -> None:
     app, platforms = APP, {}
     for path in folder.glob("*/variant.json"):
         plan_class, _, platform = path.parent.name.partition(ON)
@@ -136,8 +106,6 @@ def _replace_by_list(home: ServerHome, folder: Path) -> None:
         if not listing.exists():  # otherwise an earlier call may have removed a part of the folder
             listing.parent.mkdir(exist_ok=True)
             files.write_durably(listing, LayerList(app, platforms).data(), files.PUBLIC)
-    with files.error_context(folder, "removed"):
-        shutil.rmtree(folder)
 
 
 def _convert(home: ServerHome, database: Database, workunit: int, document: str, name: str) -> None:

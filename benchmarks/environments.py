@@ -138,7 +138,7 @@ def starter() -> Callable[[], float]:
     Path("worker.zip").write_bytes(worker_archive.build_for_this_computer())
     code = Path(LINUX).read_bytes()
     call = code_bundle.from_source(task).pack().pickle
-    Path(names.ARGUMENTS).write_bytes(arguments.pack(bundle.read(code).digest, "", call))
+    Path(names.ARGUMENTS).write_bytes(arguments.write(bundle.read(code).digest, "", call))
     command = [sys.executable, "-S", "-c", names.START % "__main__", str(Path("worker.zip").absolute())]
 
     def start() -> float:

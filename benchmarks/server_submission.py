@@ -26,8 +26,8 @@ from pymw.boinc.protocol.backend import Job
 from pymw.boinc.protocol.job_defaults import Demand
 from pymw.programs import code_bundle
 from pymw.tasks import task_keys
-from pymw.tasks.task_keys import TaskKey
 from pymw_packager.names import APP
+from pymw_packager.private_keys import TaskKey
 from pymw_server.stock import template_files
 from pymw_server.stock.backend import ServerBackend
 from pymw_server.stock.home import ServerHome

@@ -48,7 +48,7 @@ files.listed_patterns
 files.file_names
 system
 errors
-terminal durations old_paths
+terminal durations
 """
 SERVER_LAYERS = """
 cli directories

@@ -25,7 +25,6 @@ from concurrent.futures import wait as wait
 from pymw_packager.version import __version__ as __version__
 
 import pymw.executor as _executor
-import pymw.old_paths as _old_paths
 import pymw.programs.own_modules.import_hook as _import_hook
 import pymw.system.interrupts as _interrupts
 import pymw.system.tk_garbage as _tk_garbage
@@ -59,7 +58,6 @@ __all__ = ["interfaces", "pymw"]
 _import_hook.begin()
 _import_hook.when_imported("joblib.parallel", _executor.register_with_joblib)
 _import_hook.when_imported("tkinter", _tk_garbage.protect)
-_old_paths.follow()
 
 # Imported on first use: worker processes import this package too, and don't need a master.
 _LATER = {

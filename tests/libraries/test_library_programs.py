@@ -97,13 +97,6 @@ def alanine():
 with pymw.Master("generic", max_workers=1) as master:
     molecule = master.submit(alanine).result()
 assert (molecule.GetProp("id"), molecule.label) == ("007", "lead")
-
-bundle.MOLECULE_STATE = ""  # the worker's process keeps its own
-with pytest.warns(match="arrives without") as caught, pymw.Master("generic", max_workers=1) as master:
-    molecule = master.submit(alanine).result()
-assert not molecule.HasProp("id") and not vars(molecule)
-assert not molecule.GetAtomWithIdx(1).HasProp("_CIPCode")
-assert "Mol.id" in str([each.message for each in caught])
 """,
     "a pattern without properties has the key of rdkit's own pickle, as in earlier runs": """
 import copyreg

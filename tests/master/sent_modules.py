@@ -12,8 +12,8 @@ from tests.master.programs import run_files, run_program, write
 
 END = """
 import pickle
-from pymw import functions
-code = functions.pickled(task)
+from pymw.programs import code_bundle
+code = code_bundle.pickled(task)
 with open("result", "wb") as stream:
     pickle.dump((code, code.arguments("t", ARGS)), stream)
 """

@@ -54,7 +54,7 @@ def read_table(name: str) -> str:
 
 PROGRAM = """
 import pickle, helper
-from pymw import functions
+from pymw.programs import code_bundle
 
 class Point:
     def __init__(self, x): self.x = x
@@ -62,7 +62,7 @@ class Point:
 def inner(p): return Point(helper.double(p.x))
 def task(p): return inner(p).x
 
-code = functions.pickled({function}, modules=["helper"])
+code = code_bundle.pickled({function}, modules=["helper"])
 with open("result", "wb") as stream:
     pickle.dump((code, code.arguments("t", (Point(21),))), stream)
 """
@@ -87,10 +87,10 @@ def test_a_lambda_and_a_closure_can_be_pickled(tmp_path: Path) -> None:
 def test_the_same_function_of_the_same_program_is_the_same_bundle(tmp_path: Path) -> None:
     source = (
         "import pickle\n"
-        "from pymw import functions\n"
+        "from pymw.programs import code_bundle\n"
         "def helper(x): return {x, 'a', 'b'}\n"
         "def task(x): return helper(x)\n"
-        "with open('result', 'wb') as stream: pickle.dump(functions.pickled(task).digest, stream)\n"
+        "with open('result', 'wb') as stream: pickle.dump(code_bundle.pickled(task).digest, stream)\n"
     )
     assert run_program(tmp_path, source) == run_program(tmp_path, source)
 

@@ -20,7 +20,8 @@ pytestmark = pytest.mark.slow
 SCRIPT = '''
 import abc, dataclasses, enum, functools, pickle, typing
 from fractions import Fraction
-from pymw import functions, keys
+from pymw.programs import code_bundle
+from pymw.programs.changes import fingerprint
 
 WORDS = {"one", "two", "three", "four", "five"}
 TABLE = {"a": {"x", "y", "z"}, "b": [1, 2.5, None, ("p", "q")], "c": frozenset("abcdefg"), 3: 1j}
@@ -91,8 +92,8 @@ CALLS = dict(
 )
 ARRAYS
 with open("result", "wb") as stream:
-    found = {name: functions.pickled(one).key.hex() for name, one in FUNCTIONS.items()}
-    found.update((name, keys.of_call(*call).hex()) for name, call in CALLS.items())
+    found = {name: code_bundle.pickled(one).key.hex() for name, one in FUNCTIONS.items()}
+    found.update((name, fingerprint.of_call(*call).hex()) for name, call in CALLS.items())
     pickle.dump(found, stream)
 '''.replace("from fractions", "from helper import helper_function\nfrom fractions")
 ARRAYS = """

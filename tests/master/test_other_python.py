@@ -90,7 +90,7 @@ def test_lambdas_of_a_line_and_dataclasses_are_the_same_there(
 def test_lambdas_that_another_version_may_swap_are_refused(tmp_path: Path) -> None:
     program = (
         "made = [f for f in map(lambda x: (lambda y: y), [3]) if (lambda x: x)(f)]; again = lambda x: x * 3\n"
-        "from pymw.programs import pickling\n"
+        "from pymw.programs.pickles import pickling\n"
         "try:\n    pickling.dumps(again, as_text=True)\n"
         "except Exception as error:\n    print(type(error).__name__, error)\n"
     )

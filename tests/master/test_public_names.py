@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pymw
 import pytest
-from pymw import errors, old_paths
+from pymw import errors
 
 INIT = ast.parse(Path(str(pymw.__file__)).read_text("utf-8"))
 IMPORTS = [node for node in INIT.body if isinstance(node, ast.ImportFrom)]
@@ -46,18 +46,3 @@ def test_a_worker_process_imports_nothing_that_only_a_master_needs() -> None:
     code = f"import sys, pymw.interfaces.pool.process; print(sorted(sys.modules.keys() & {heavy!r}))"
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
     assert done.stdout == "[]\n"
-
-
-def test_a_module_that_has_moved_is_the_same_at_its_old_path() -> None:
-    code = "from importlib import import_module as load\n"
-    code += f"print([old for old, new in {[*old_paths.MOVED.items()]} if load(old) is not load(new)])"
-    done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
-    assert done.stdout == "[]\n"
-
-
-def test_the_modules_inside_a_package_move_with_it() -> None:
-    code = (
-        "import pymw.code.pickling, pymw.programs.pickles.pickling as new; print(pymw.code.pickling is new)"
-    )
-    done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
-    assert done.stdout == "True\n"

@@ -14,8 +14,8 @@ import tarfile
 from pathlib import Path
 
 import pytest
-from pymw.boinc.embedded.volunteer import Volunteer
 from pymw_packager.client_process import free_port
+from pymw_server.embedded.volunteer import Volunteer
 from pymw_worker.formats import arguments, bundle, log, outcome
 
 from tests.embedded.server import Server

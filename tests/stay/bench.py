@@ -132,7 +132,7 @@ class ScriptedProject:
         task = f"{program}_{next(self._numbers)}"
         code = code or bundle.pack("source", "task", "2.5-", source.encode())
         digest = bundle.read(code).digest
-        call = arguments.pack(digest, task, pickle.dumps((args, {}), 2), **facts)
+        call = arguments.write(digest, task, pickle.dumps((args, {}), 2), arguments.WorkerOptions(**facts))
         inputs = {names.BUNDLE: digest, names.ARGUMENTS: task}
         files = {digest: sign(code), task: sign(call)}
         return messages.Job(f"{task}_0", f"--python 2.5- --task {task}", inputs, _outputs(task), files)

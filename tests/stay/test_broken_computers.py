@@ -245,7 +245,9 @@ def on_disk(small_disk):
         subprocess.run(["mount", "-o", f"remount,size={size}m", str(small_disk)], check=True)
         job = Job(small_disk / str(len(made)), WRITING, fields={"rsc_disk_bound": 10**9})
         digest = bundle.read(str(job.path(names.BUNDLE))).digest
-        call = arguments.pack(digest, "test", pickle.dumps((args, {}), 2), most=disk * 10**6)
+        call = arguments.write(
+            digest, "test", pickle.dumps((args, {}), 2), arguments.WorkerOptions(most=disk * 10**6)
+        )
         job.path(names.ARGUMENTS).write_bytes(call)
         made.append(job)
         return job

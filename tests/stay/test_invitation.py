@@ -21,7 +21,7 @@ def test_an_invited_job_keeps_its_slot_locked(carriers):
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("removed", "reason"), [(messages.SPARE, "server is too old"), (names.RESULT, "links in the slot")]
+    ("removed", "reason"), [(messages.SPARE, "links in the slot"), (names.RESULT, "links in the slot")]
 )
 def test_a_job_that_cannot_stay_says_why(carrier, removed, reason):
     (carrier.slot / removed).unlink()

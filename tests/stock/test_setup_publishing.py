@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import stat
-import subprocess
-import sys
 from pathlib import Path
 
 import pytest
@@ -76,13 +74,6 @@ def test_a_retired_application_is_offered_again(
     assert "version 1.01 of the application, for tasks signed with 1 key" in fresh_project.setup(
         *arguments, *QUICK
     )
-
-
-def test_the_scripts_of_earlier_releases_still_start() -> None:
-    """bin/pymw_assimilator names these modules, and an upgrade of PyMW does not write it again."""
-    for module in ("pymw.server.assimilator", "pymw_server.stock.assimilator"):
-        done = subprocess.run([sys.executable, "-m", module, "--help"], capture_output=True, check=True)
-        assert b"TASK_DIR" in done.stdout
 
 
 def test_all_users_of_the_project_s_group_may_submit(stock_project: StockProject) -> None:

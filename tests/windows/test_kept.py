@@ -76,7 +76,9 @@ def test_processes_are_kept_paused_and_resumed(wine: Wine, windows_python: Path,
     windows = Attached(project, wine, windows_python, packages.get("windows_intelx86", "none"))
     windows.install_python(wine.c / "Python25")
     code = bundle.pack("source", "task", "3.6-", SOURCE.encode())
-    own = arguments.pack(bundle.read(code).digest, "test", pickle.dumps((("own",), {})), keep="first")
+    own = arguments.write(
+        bundle.read(code).digest, "test", pickle.dumps((("own",), {})), arguments.WorkerOptions(keep="first")
+    )
     calls = [("a",), ("x", 2), ("b",), ("y",), ("saves",)]
     other = SOURCE + "\n# another function"
     jobs = [

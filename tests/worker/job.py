@@ -96,16 +96,13 @@ class Job:
         self._put("pymw_bundle", code)
         digest = bundle.read(code).digest
         call = pickle.dumps((args, {}), 2)
-        facts = arguments.pack(
+        facts = arguments.write(
             digest,
             "test",
             call,
-            network=network,
-            agreement=agreement,
-            timeout=timeout,
-            live=live,
-            gpu=gpu,
-            keep=keep,
+            arguments.WorkerOptions(
+                network=network, agreement=agreement, timeout=timeout, live=live, gpu=gpu, keep=keep
+            ),
         )
         self._put("pymw_arguments", facts)
         if self.client:

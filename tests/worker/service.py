@@ -86,7 +86,9 @@ class Service:
             code = bundle.pack("pickle", "task", "{}.{}".format(*sys.version_info), source)
         (run.slot / "pymw_bundle").write_bytes(code)
         digest = bundle.read(str(run.slot / "pymw_bundle")).digest
-        (run.slot / "pymw_arguments").write_bytes(arguments.pack(digest, "test", pickle.dumps((args, {}), 2)))
+        (run.slot / "pymw_arguments").write_bytes(
+            arguments.write(digest, "test", pickle.dumps((args, {}), 2))
+        )
         return run
 
     def ask(self, run: Run, *options: str) -> Run:

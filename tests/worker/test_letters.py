@@ -11,6 +11,7 @@ from pymw.programs import code_bundle
 from pymw.tasks.options import Options
 from pymw_worker import outputs
 from pymw_worker.files import file_watch
+from pymw_worker.formats import arguments
 
 from tests.support import old_tasks
 from tests.support.soak import more
@@ -53,7 +54,9 @@ def test_a_signed_task_reads_and_returns_files_with_any_letters(
     code = TaskFolders().placed(code, Options(files=files))
     job = jobs("", code=code.data, python=str(find_python(version)))
     call = code.pack((["λ.txt", "maße/λ.txt", str(source), "groß.bin"],), {"to": "σ/ä.txt"})
-    job.path("pymw_arguments").write_bytes(code.arguments_file("test", call.pickle, outputs=("σ/*",)))
+    job.path("pymw_arguments").write_bytes(
+        arguments.write(code.digest, "test", call.pickle, arguments.WorkerOptions(outputs=("σ/*",)))
+    )
     sign_files(job)
     (job.slot / "data0").write_text("large")
 

@@ -98,7 +98,7 @@ def test_a_byte_altered_anywhere_is_refused(jobs: Jobs, name: str, place: str) -
 
 
 def test_every_bit_of_a_signed_head_matters() -> None:
-    data = sign(arguments.pack("0" * 64, "t", pickle.dumps(((), {}), 2)), OURS)
+    data = sign(arguments.write("0" * 64, "t", pickle.dumps(((), {}), 2)), OURS)
     end = data.index(b"\n\n", data.index(b"\n\n") + 2) + 2
     from pymw_worker.formats import signatures
 
@@ -122,10 +122,12 @@ def test_arguments_of_another_bundle_task_or_run_are_refused(jobs: Jobs) -> None
     assert "another run" in refused(job, *TRUST, *TASK, "--run", "other")
     digest = bundle.read(job.path("pymw_bundle").read_bytes()).digest
     pickled = pickle.dumps(((), {}), 2)
-    job.path("pymw_arguments").write_bytes(sign(arguments.pack(digest, "test", pickled, "earlier"), OURS))
+    job.path("pymw_arguments").write_bytes(
+        sign(arguments.write(digest, "test", pickled, arguments.WorkerOptions(run="earlier")), OURS)
+    )
     assert "another run" in refused(job, *TRUST, *TASK, "--run", "later")
     assert "another run" in refused(job, *TRUST, *TASK)
-    job.path("pymw_arguments").write_bytes(sign(arguments.pack("0" * 64, "test", pickled), OURS))
+    job.path("pymw_arguments").write_bytes(sign(arguments.write("0" * 64, "test", pickled), OURS))
     assert "for another code bundle" in refused(job)
 
 
@@ -181,7 +183,7 @@ def test_data_files_replace_nothing_and_cannot_be_folders(jobs: Jobs) -> None:
     files = {"table.csv": b"signed", "caf\N{LATIN SMALL LETTER E WITH ACUTE}.csv": b"signed"}
     code = bundle.pack("source", "task", "2.5-", SOURCE.encode(), files=files)
     job.path("pymw_bundle").write_bytes(code)
-    given = arguments.pack(bundle.read(code).digest, "test", pickle.dumps(((), {}), 2))
+    given = arguments.write(bundle.read(code).digest, "test", pickle.dumps(((), {}), 2))
     job.path("pymw_arguments").write_bytes(given)
     sign_files(job)
     (job.slot / "input").write_text("1")

@@ -67,7 +67,7 @@ def test_another_python_is_a_version_mismatch(jobs: Jobs) -> None:
     job = jobs("")
     code = bundle.pack("source", "task", "2.5", b"")
     job.path("pymw_bundle").write_bytes(code)
-    given = arguments.pack(bundle.read(code).digest, "test", pickle.dumps(((), {}), 2))
+    given = arguments.write(bundle.read(code).digest, "test", pickle.dumps(((), {}), 2))
     job.path("pymw_arguments").write_bytes(given)
     assert type(error_after(job)) is errors.VersionMismatch
 

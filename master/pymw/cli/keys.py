@@ -9,6 +9,7 @@ import sys
 from typing import Any
 
 from pymw_packager import store_python
+from pymw_packager.private_keys import PASSPHRASE
 from pymw_packager.user_path import user_path
 
 from pymw.errors import KeyFileError
@@ -19,7 +20,7 @@ Volunteers run only tasks that are signed with your task key. An embedded projec
 own key; use this command for a stock BOINC server, or to keep the key off the server. Create the key once, on
 your own computer, and give its public half (FILE.pub) to the --key option of pymw_setup or pymw-package.
 
-The passphrase is read from the terminal, or from the environment variable {task_keys.PASSPHRASE}."""
+The passphrase is read from the terminal, or from the environment variable {PASSPHRASE}."""
 
 
 def add_to(commands: Any) -> None:
@@ -40,10 +41,10 @@ def add_to(commands: Any) -> None:
 
 
 def _ask(prompt: str) -> str:
-    if passphrase := os.environ.get(task_keys.PASSPHRASE):
+    if passphrase := os.environ.get(PASSPHRASE):
         return passphrase
     if not sys.stdin.isatty():
-        raise KeyFileError(f"cannot ask for a passphrase without a terminal: set {task_keys.PASSPHRASE}")
+        raise KeyFileError(f"cannot ask for a passphrase without a terminal: set {PASSPHRASE}")
     return getpass.getpass(prompt)
 
 
@@ -53,7 +54,7 @@ def _create(options: argparse.Namespace) -> int:
         passphrase = _ask("Passphrase: ")
         if not passphrase:
             raise KeyFileError("an empty passphrase does not protect the key: omit --passphrase")
-        if task_keys.PASSPHRASE not in os.environ and getpass.getpass("Repeat it: ") != passphrase:
+        if PASSPHRASE not in os.environ and getpass.getpass("Repeat it: ") != passphrase:
             raise KeyFileError("the two passphrases differ")
     key = task_keys.create(options.file, passphrase)
     print(f"key     {key.id}")

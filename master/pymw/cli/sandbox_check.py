@@ -68,7 +68,7 @@ def _prepare_slot(client: Path) -> Path:
     code = bundle.pack("source", "task", "2.5-", b"def task():\n    pass\n")
     (project / names.BUNDLE).write_bytes(code)
     (slot / names.BUNDLE).write_bytes(f"<soft_link>../../projects/doctor/{names.BUNDLE}</soft_link>".encode())
-    call = arguments.pack(bundle.read(code).digest, "doctor", pickle.dumps(((), {}), 2))
+    call = arguments.write(bundle.read(code).digest, "doctor", pickle.dumps(((), {}), 2))
     (slot / names.ARGUMENTS).write_bytes(call)
     (slot / "init_data.xml").write_bytes(b"<app_init_data>\n</app_init_data>\n")
     return slot

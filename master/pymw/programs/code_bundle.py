@@ -18,6 +18,7 @@ from typing import Any
 
 import cloudpickle
 from pymw_packager import hashing
+from pymw_packager.private_keys import TaskKey
 from pymw_worker.errors import FormatError
 from pymw_worker.formats import arguments, bundle, container
 
@@ -318,15 +319,6 @@ class CodeBundle:
         return replace(self, data=data, digest=container.read(data, bundle.KIND).digest)
 
     @property
-    def head_size(self) -> int:
-        """Return the number of bytes before the contents of its files, such as their list.
-
-        PyMW does not use this, but a release has offered it.
-        """
-        members = container.read(self.data, bundle.KIND).members.values()
-        return len(self.data) - sum(int(member.stored) for member in members)
-
-    @property
     def unpacked_size(self) -> int:
         """Return the number of bytes in its files and blobs, before any compression."""
         members = container.read(self.data, bundle.KIND).members.values()
@@ -334,33 +326,13 @@ class CodeBundle:
         beside = self.spooled_size + sum(blob.size for blob in blobs)
         return beside + sum(int(member.size) for member in members)
 
-    def signed(self, key: task_keys.TaskKey) -> CodeBundle:
+    def signed(self, key: TaskKey) -> CodeBundle:
         """Return the same bundle with a signature, for volunteers. Raises KeyFileError."""
         return replace(self, data=task_keys.sign(self.data, key))
 
-    def arguments_file(
-        self,
-        task: str,
-        pickle: bytes,
-        run: str = "",
-        compress: bool = False,
-        network: bool = False,
-        agreement: str = "",
-        live: arguments.Live | None = None,
-        outputs: tuple[str, ...] = (),
-        most: int | None = None,
-        timeout: float | None = None,
-        gpu: tuple[str, int] | None = None,
-        keep: str = "",
-        map_name: str = "",
-    ) -> bytes:
-        """Return the arguments file of a packed call; for volunteers it must then be signed.
-
-        Earlier releases have offered these parameters, which are those of the worker's `arguments.pack`.
-        New options are not added: interfaces give `arguments.write` one record of all options.
-        """
-        options = run, compress, network, agreement, live, outputs, most, timeout, gpu, keep, map_name
-        return bytes(arguments.pack(self.digest, task, pickle, *options))
+    def arguments_file(self, task: str, pickle: bytes) -> bytes:
+        """Return the arguments file of a packed call without options; volunteers need it signed."""
+        return bytes(arguments.write(self.digest, task, pickle))
 
     def arguments(
         self, task: str, args: tuple[Any, ...] = (), kwargs: Mapping[str, Any] | None = None

@@ -14,6 +14,7 @@ from pymw.errors import RunError
 from pymw.future import Future
 from pymw.interfaces import registry
 from pymw.interfaces.base import Interface
+from pymw.programs.bundles import old_bundles
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.user_function import UserFunction
 from pymw.runs import places, store
@@ -97,7 +98,10 @@ class Again(RunDispatcher):
             contextlib.closing(store.open_to_read(self._folder)) as kept,
             error_context(self._folder, "read"),
         ):
-            for key, submitted, function, name, arguments in kept.execute(_FAILED).fetchall():
+            failed = kept.execute(_FAILED).fetchall()
+            shares_processes = self._interface.kind not in Interfaces.WITH_WORKER
+            mixes_functions = shares_processes and len({function for _, _, function, _, _ in failed}) > 1
+            for key, submitted, function, name, arguments in failed:
                 if function not in functions:
                     row = kept.execute(_CODE, (function,)).fetchone()
                     if row is None:
@@ -113,6 +117,8 @@ class Again(RunDispatcher):
                         raise RunError(f"the run does not have the files of {name}: start its program again")
                     self._require_place(function, name, options)
                     code = _read(row[0])
+                    if mixes_functions and old_bundles.has_copies(code.data):
+                        options = options.changed(fresh=True)  # other functions must not get its copies
                     function_keys.compare_packages(keys[function], code, options)
                     functions[function] = UserFunction(_Named(name), options), code, options
                 work, code, options = functions[function]

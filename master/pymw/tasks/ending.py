@@ -27,7 +27,7 @@ LATE = "late"  # the time limit was reached
 REFUSED = "refused"  # the interface could not run it; `error` says why
 STATUSES = (*outcome.STATUSES, LOST, UNREAD, LATE, REFUSED)
 
-# The words of pymw_worker's load_function, in app versions of any age. It runs before arguments are read.
+# The words of pymw_worker's load_function. It runs before arguments are read.
 _FUNCTION_NOT_LOADED = re.compile(r"\bthe function \S+ (cannot be loaded:|needs Python) ")
 
 # The first line of a project's report on a job without a result (boinc/protocol/endings.py, `describe`).

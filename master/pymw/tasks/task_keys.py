@@ -18,9 +18,7 @@ from pathlib import Path
 from pymw_packager import private_keys, store_python
 from pymw_packager.errors import UsageError
 from pymw_packager.files import decoded
-from pymw_packager.private_keys import PASSPHRASE as PASSPHRASE  # noqa: PLC0414  released here
-from pymw_packager.private_keys import TaskKey as TaskKey  # noqa: PLC0414  released here
-from pymw_packager.private_keys import folder as folder  # noqa: PLC0414  released here
+from pymw_packager.private_keys import TaskKey, folder
 from pymw_worker.errors import FormatError
 from pymw_worker.formats import arguments, bundle, container, manifest, signatures
 from pymw_worker.system import durable

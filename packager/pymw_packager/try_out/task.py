@@ -78,7 +78,7 @@ def _job(key: TaskKey | None, packages: BuiltIn) -> Job:
     """Return a task that imports the packages, and prints the path of its Python."""
     values = (packages.modules, sorted(packages.required))
     code = bundle.pack(bundle.SOURCE, _FUNCTION, _ANY_PYTHON, _SOURCE)
-    call = arguments.pack(bundle.read(code).digest, _TASK, pickle.dumps((values, {}), protocol=2))
+    call = arguments.write(bundle.read(code).digest, _TASK, pickle.dumps((values, {}), protocol=2))
     if key is not None:
         code = private_keys.sign_head(code, bundle.KIND, key)
         call = private_keys.sign_head(call, arguments.KIND, key)

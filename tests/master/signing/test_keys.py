@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 from pymw.tasks.task_keys import sign
+from pymw_packager.private_keys import PASSPHRASE
 
 pytest.importorskip("cryptography")
 from pymw.cli import keys
@@ -34,7 +35,7 @@ def command(*words: str) -> int:
 @pytest.fixture(autouse=True)
 def own_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     monkeypatch.setattr(task_keys, "folder", lambda: tmp_path / "keys")
-    monkeypatch.delenv(task_keys.PASSPHRASE, raising=False)
+    monkeypatch.delenv(PASSPHRASE, raising=False)
     return tmp_path / "keys"
 
 
@@ -63,7 +64,7 @@ def test_a_key_is_never_overwritten(tmp_path: Path) -> None:
 
 def test_a_passphrase_is_needed_if_there_is_one(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     path = tmp_path / "my.pem"
-    monkeypatch.setenv(task_keys.PASSPHRASE, "secret")
+    monkeypatch.setenv(PASSPHRASE, "secret")
     assert command("create", "--file", str(path), "--passphrase") == 0
     assert b"ENCRYPTED" in path.read_bytes()
     assert task_keys.load(path, "secret").id == task_keys.read_public(path).id
@@ -104,7 +105,12 @@ def test_bundles_and_arguments_are_signed_without_changing_their_contents(tmp_pa
     assert signed.signed(key).data == signed.data, "once is enough"
     box = container.read(signed.data, bundle.KIND)
     assert signatures.signers(box, bundle.KIND, {key.id: key.public}) == [key.id]
-    given = sign(signed.arguments_file("task", signed.pack((1, 2)).pickle, "run"), key)
+    given = sign(
+        arguments.write(
+            signed.digest, "task", signed.pack((1, 2)).pickle, arguments.WorkerOptions(run="run")
+        ),
+        key,
+    )
     read = arguments.read(given)
     assert (read.bundle, read.task, read.run) == (code.digest, "task", "run")
     with pytest.raises(KeyFileError, match="neither"):

@@ -50,7 +50,7 @@ class Serve(running.FolderCase):
         code = bundle.pack(bundle.SOURCE, "task", "2.5-", text.to_bytes(source))
         self.write(os.path.join(slot, names.BUNDLE), code)
         digest = bundle.read(os.path.join(slot, names.BUNDLE)).digest
-        given = arguments.pack(digest, "task 1", pickle.dumps((args, {}), 2))
+        given = arguments.write(digest, "task 1", pickle.dumps((args, {}), 2))
         self.write(os.path.join(slot, names.ARGUMENTS), given)
         self.say("run", slot, "--max-result", "100000")
 

@@ -146,7 +146,7 @@ def _remove(path):
 
 def _arguments():
     path = "pymw_check_signatures.arguments"
-    _write(path, arguments.pack("0" * 64, "t", data("4e2e")))
+    _write(path, arguments.write("0" * 64, "t", data("4e2e")))
     return path
 
 

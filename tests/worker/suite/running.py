@@ -75,7 +75,10 @@ class TaskCase(FolderCase):
         self.write(names.BUNDLE, code)
         digest = bundle.read(self.path(names.BUNDLE)).digest
         self.write(
-            names.ARGUMENTS, arguments.pack(digest, "task 1", given, outputs=self.outputs, most=self.most)
+            names.ARGUMENTS,
+            arguments.write(
+                digest, "task 1", given, arguments.WorkerOptions(outputs=self.outputs, most=self.most)
+            ),
         )
         return self.start()
 

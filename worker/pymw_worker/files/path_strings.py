@@ -28,7 +28,7 @@ def in_type_of(given, path):
 
 
 def joinable(path):
-    """Return a path in the one form that Python 2 can join with all others; older workers lack paths.py."""
+    """Return a path in the one form that Python 2 can join with all others."""
     if text.PYTHON_3:
         return path
     if os.name != "nt":

@@ -15,7 +15,7 @@ _MAP = "map"
 _ISOLATED = "isolated"
 _WITH_OUTPUT = " output"
 _ARGUMENTS = "arguments"
-_OUTPUTS = "outputs"  # a member, so that older workers, which would lose the files, refuse the task
+_OUTPUTS = "outputs"  # a member, because a worker refuses a member that it does not know
 _GPU = "gpu"  # likewise: they would run it without a card
 
 
@@ -65,7 +65,7 @@ class WorkerOptions(object):
         outputs: patterns of the output files to return.
         most: the bytes of files that the task may write; None if the file does not say.
         most_returned: the bytes of its output files; None for no limit. By default `write` takes `most`, but
-            the files of older masters have only this limit.
+            stored files of PyMW 1.x may have only this limit.
         timeout: seconds that the task may run; None for no limit.
         gpu: the kind of GPU that the task needs, and its least bytes of memory; None for no GPU.
         keep: the name of the task's program if the task may share a process with other jobs; otherwise "".
@@ -118,7 +118,10 @@ class Treatment(object):
         return ""
 
 
-def write(bundle, task, pickle, options, compress=False):
+_DEFAULTS = WorkerOptions()
+
+
+def write(bundle, task, pickle, options=_DEFAULTS, compress=False):
     """Return the bytes of an arguments file with these WorkerOptions. See Arguments and container.pack."""
     facts = {"bundle": bundle, "task": task}
     if options.run:
@@ -148,38 +151,6 @@ def write(bundle, task, pickle, options, compress=False):
     if options.wish:
         members[shared_disk.MEMBER] = shared_disk.write(options.wish)
     return container.pack(KIND, facts, members, compress)
-
-
-def pack(
-    bundle,
-    task,
-    pickle,
-    run="",
-    compress=False,
-    network=False,
-    agreement="",
-    live=None,
-    outputs=(),
-    most=None,
-    timeout=None,
-    gpu=None,
-    keep="",
-    map_name="",
-):
-    """Call `write`, with the parameters that earlier releases have offered. New options are not added."""
-    options = WorkerOptions(
-        run=run,
-        network=network,
-        agreement=agreement,
-        live=live,
-        outputs=outputs,
-        most=most,
-        timeout=timeout,
-        gpu=gpu,
-        keep=keep,
-        map_name=map_name,
-    )
-    return write(bundle, task, pickle, options, compress)
 
 
 def read(source):

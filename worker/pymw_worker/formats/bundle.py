@@ -25,8 +25,6 @@ FIRST_IN_PATH = "first-in-path"
 _OF_FILES = (EXECUTABLE, FIRST_IN_PATH, TIMES, LARGE)
 # A fact of bundles that stay on the master's computer: the paths of those large files, in order.
 PATHS = "paths"
-# A word of the fact `reads`, which names the forms of results that earlier programs refuse.
-MOLECULE_STATE = "molecule-state"
 
 
 class Bundle(object):
@@ -37,7 +35,6 @@ class Bundle(object):
         entry: the name of the function.
         python: the versions that it can run under ("3.11", "3.6-", "2.7-3.12").
         requires: a list of modules that must be importable.
-        reads: a list of the newer forms of results that its program can read.
         digest: SHA-256 of the manifest.
         file_facts: its facts about data files, as `pack` takes them.
     """
@@ -49,7 +46,6 @@ class Bundle(object):
         self.entry = _fact(box, "entry")
         self.python = _fact(box, "python")
         self.requires = [name for name in box.facts.get("requires", "").split(",") if name]
-        self.reads = box.facts.get("reads", "").split(",")
         check_python(self.python)
         if self.form not in (PICKLE, SOURCE):
             raise FormatError("the code bundle has the unknown form %r" % (self.form,))
@@ -149,7 +145,7 @@ def pack(
         imports: standard modules that not every Python has; the launcher prefers one that does.
         file_facts: text by EXECUTABLE, FIRST_IN_PATH, TIMES and LARGE.
     """
-    facts = {"form": form, "entry": entry, "python": python, "reads": MOLECULE_STATE}
+    facts = {"form": form, "entry": entry, "python": python}
     if requires:
         facts["requires"] = ",".join(sorted(requires))
     if imports:

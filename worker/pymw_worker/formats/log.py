@@ -11,7 +11,7 @@ from pymw_worker.formats import container
 
 KIND = "log"
 MEMBERS = ["stderr", "stdout", "traceback"]
-REPORTS = "reports"  # present only if the arguments ask for it: older masters would reject it
+REPORTS = "reports"  # present only if the arguments ask for it
 CALLS = "calls"  # the same, if the bundle's wrappers/calls.py asks for it
 
 KEPT = 1 << 20  # bytes of each stream

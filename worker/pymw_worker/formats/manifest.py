@@ -12,7 +12,7 @@ from pymw_worker.formats import digests, member_names
 VERSION = 1
 MAX_HEAD = 1 << 20  # most bytes of manifest and seals in files that a stranger may have written
 _LARGER = {
-    "bundle": 1 << 26,  # about 600,000 files; older workers read only MAX_HEAD bytes of these, too
+    "bundle": 1 << 26,  # about 600,000 files
     "files": 1 << 22,  # some 30,000 files
 }
 

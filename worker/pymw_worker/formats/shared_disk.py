@@ -2,7 +2,7 @@
 
 from pymw_worker.errors import FormatError
 
-MEMBER = "shared_disk"  # not a fact, so that older workers, which would use the sandbox, refuse the task
+MEMBER = "shared_disk"  # not a fact, because a worker refuses a member that it does not know
 
 _STRINGS = ("python", "version", "directory", "checkpoints")
 _LISTS = ("path", "calls", "data")

@@ -15,12 +15,6 @@ __name__ = old_paths.name_in_pickles(__name__)
 _SETTERS = {text.TEXT: "SetProp", bool: "SetBoolProp", int: "SetIntProp", float: "SetDoubleProp"}
 _INTEGER = re.compile(r"\s*[-+]?\d")
 _NOT_INDICES = ("_ChiralityPossible", "_MolFile", "_NonExplicit", "_Query", "_UnknownStereo")
-_writes_state = [True]
-
-
-def write_state(is_readable):
-    """Say whether the task's program can read properties and attributes. Those before 1.11.0 refuse them."""
-    _writes_state[:] = [is_readable]
 
 
 def reducer(kind):
@@ -54,17 +48,7 @@ def binary_of(value, with_computed):
 
 def _with_attributes(value, reduction):
     """Add the attributes that Python code has given an object, as rdkit's own pickle has them."""
-    if not _writes_state[0]:
-        _report_public(value, vars(value))
-        return reduction
     return reduction + ((vars(value),),) if vars(value) else reduction
-
-
-def _report_public(owner, names):
-    """Report the properties or attributes that an earlier program does not get, except rdkit's own."""
-    for name in names:
-        if not name.startswith("_"):
-            omitted_attributes.report_name("%s.%s" % (type(owner).__name__, name))
 
 
 def _fingerprint(value):
@@ -128,9 +112,6 @@ def _properties(value):
     rows = []
     for number, owner in enumerate(_owners(value)):
         stated = list(owner.GetPropNames(True, False))
-        if not _writes_state[0]:
-            _report_public(owner, stated)
-            continue
         computed = [name for name in owner.GetPropNames(True, True) if name not in stated]
         values = _values_of(owner) if stated or (number and computed) else {}
         # What rdkit computes is its bookkeeping, which it renews, except for numbers such as atoms' charges.

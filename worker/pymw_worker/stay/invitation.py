@@ -52,13 +52,12 @@ def find(slot, options, worker_options):
             "Python %d.%d is too old to stay, which needs %d.%d" % (sys.version_info[:2] + OLDEST)
         )
     result = slot.resolve(options.result)
-    if len(secrets) > 1 or result == slot.path(options.result):
+    spares = dict([(name, slot.resolve(name)) for name in messages.SPARES])
+    unlinked_spares = [name for name in spares if spares[name] == slot.path(name)]
+    if len(secrets) > 1 or result == slot.path(options.result) or unlinked_spares:
         raise Forbidden("the client's links in the slot have been changed")
     if worker_options.gpu:
         raise Forbidden("its GPU would be idle between tasks")
-    spares = dict([(name, slot.resolve(name)) for name in messages.SPARES])
-    if [name for name in spares if spares[name] == slot.path(name)]:  # a server of PyMW 1.3 would lose guests
-        raise Forbidden("the project's server is too old")
     inputs = _linked_files(slot, logical_names)
     data = durable.read_bytes(slot.path(init_data.NAME), init_data.MAX_SIZE)
     folder = os.path.dirname(result)

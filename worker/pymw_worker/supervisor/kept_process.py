@@ -6,14 +6,12 @@ import os
 from pymw_worker import names
 from pymw_worker.supervisor.recorder import Capture, MarkedTail
 from pymw_worker.system import durable
-from pymw_worker.task_process import call_checks, keeping
+from pymw_worker.task_process import keeping
 
 # A process has a leak if it has grown since its first job by half, and by more than this:
 _LEAKED_BYTES = 128 << 20
 _LEAKED_PROCESSES = 4
 
-_FINDING = call_checks.REPORT.encode("ascii")
-_MOST_FINDINGS = 100
 _NOTHING = "".encode("ascii")
 
 
@@ -70,7 +68,6 @@ class KeptProcess(object):
         self._peak = 0
         self._cpu = self._earlier_cpu = 0.0
         self._first_size = None
-        self._findings = []
         self._outputs = JobOutput(self._mark), JobOutput(self._mark)
 
     def captures(self):
@@ -124,7 +121,6 @@ class KeptProcess(object):
             return False
         self.cpu_time()
         self.is_paused = True
-        self._note_findings()
         processes, self.idle_memory = self._tree.size()
         size = processes, self.idle_memory, disk()
         self._first_size = self._first_size or size
@@ -146,23 +142,10 @@ class KeptProcess(object):
         self.is_paused = False
         self._earlier_cpu = self._cpu
         self._outputs = JobOutput(self._mark), JobOutput(self._mark)
-        self._outputs[1].add(_NOTHING.join(self._findings))
         return True
 
     def _is_waiting(self):
         return self._outputs[0].is_complete and self._outputs[1].is_complete
-
-    def _note_findings(self):
-        """Remember what the task has warned of, for each later job's log.
-
-        A process reports a finding only once, and the program may never read that job's log, as of a copy.
-        Only bundles of PyMW 1.7.0 and earlier write findings to stderr.
-        """
-        stderr, _ = self._outputs[1].read()
-        for rest in stderr.split(_FINDING)[1:]:
-            line = _FINDING + _NOTHING.join(rest.splitlines(True)[:1])
-            if line not in self._findings and len(self._findings) < _MOST_FINDINGS:
-                self._findings.append(line)
 
 
 def _number_in(path):

@@ -193,7 +193,7 @@ class Recorder(object):
             stream.continue_after(earlier_stream, output)
 
     def has_marks(self):
-        """Return whether the job marks its calls, which those of older programs do not."""
+        """Return whether the job marks its calls, as a group of separate tasks does."""
         return self._had_marks or self.next_call() is not None
 
     def next_call(self):

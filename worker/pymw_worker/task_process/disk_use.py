@@ -20,7 +20,7 @@ _of_job = []  # the DiskUse of the job that this process runs
 def allowance(worker_options, slot):
     """Return the bytes of files that a task may count on; 0 if it has no limit.
 
-    The client's bound is far larger than the task's own limit, but older masters do not state that.
+    The client's bound is far larger than the task's own limit, but not all arguments state that.
     """
     return worker_options.most or init_data.known(slot).integer("rsc_disk_bound")
 

@@ -8,7 +8,6 @@ import types
 from pymw_worker import names, text
 from pymw_worker.errors import FormatError, ModuleMissing, Unloadable
 from pymw_worker.formats import bundle
-from pymw_worker.pickling import molecules
 from pymw_worker.system import durable, paths
 from pymw_worker.task_process import in_wasi, isolation, leaving, left_files, lookups, shared_disk
 from pymw_worker.task_process.loading import Loader
@@ -33,7 +32,6 @@ def load(bundle_path, arguments_path, folder, preloaded=()):
     if wish:
         shared_disk.begin_job(wish)
     check(code)
-    molecules.write_state(bundle.MOLECULE_STATE in code.reads)
     code.unpack(folder)
     left_files.note_unpacked()
     if code.large():

@@ -47,7 +47,7 @@ class Loader(object):
         self._assignments = []  # assignments to modules: (module, name, value)
         self._replaced = []  # the same with the previous values
         self._token = object()
-        self.state = None  # the function's program_state.State; earlier releases sent none
+        self.state = None  # the function's program_state.State; None if a stored bundle has its own, or none
 
     def load_function(self, data):
         """Load a code bundle's pickle; return the function. Raises whatever the pickle raises."""
@@ -228,7 +228,7 @@ class Loader(object):
         return set_state(cls, state)
 
     def _assign(self, owner, name, value):
-        """Replace setattr in the function's pickle, by which release 1.0.0 changed the program's modules."""
+        """Replace setattr in the function's pickle, by which stored bundles of 1.0.0 change their modules."""
         self._assignments.append((owner, name, value))
         self._set(owner, name, value)
 

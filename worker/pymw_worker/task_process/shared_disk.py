@@ -97,7 +97,7 @@ def _compare_environment(folder):
     try:
         data = durable.read_bytes(os.path.join(folder, program_environment.NAME))
     except EnvironmentError:
-        if sys.exc_info()[1].errno == errno.ENOENT:  # the program has an older PyMW
+        if sys.exc_info()[1].errno == errno.ENOENT:  # a stored job of PyMW 1.x
             return
         raise
     lookups.compare_with(program_environment.read(data))

@@ -74,8 +74,6 @@ _MAX_STDERR = 4000  # characters of an attempt's stderr, from its end
 # By the exit codes after which PyMW's worker has sent no result.
 _STATUSES = {code: status for status, code in exit_codes.OF_STATUS.items() if code != exit_codes.OK}
 _STATUSES[EXCEEDED_MEMORY] = _STATUSES[exit_codes.OUT_OF_MEMORY]
-# Old workers reject arguments that ask for output files with one of these messages.
-_OLD_WORKER = ("has other contents than it should", "or has other members")
 _SHOWN = 3  # disagreeing results in a message
 _REMEDY = (
     "agreement=pymw.Close() allows small differences; a result must not contain times, unseeded random "
@@ -84,20 +82,6 @@ _REMEDY = (
 # The last line that the launcher and the worker write before they exit with INIT_FAILURE
 # (docs/contributors/worker.md).
 _KIND = re.compile(r"^pymw unloadable: ([a-z]+)\s*$", re.MULTILINE)
-# Older app versions do not write that line: for them, the beginning of the message tells the kind.
-_OLD_MESSAGES = {
-    Unloadable.PYTHON: re.compile(
-        r"pymw launcher: failed to find a Python |the function \S+ needs Python [\d.-]+, this is Python "
-    ),
-    Unloadable.MODULE: re.compile(
-        r"the function \S+ needs the module |the task (uses|imports) .+, which Python |the task imports what "
-        r"|(the function \S+|the arguments) cannot be loaded: (ImportError|ModuleNotFoundError): "
-    ),
-    Unloadable.UNTRUSTED: re.compile(
-        r"the (code bundle|arguments file) (is not signed|is signed with the key|has a signature of the key)"
-        r"|the arguments were signed for another |the workunit names the file |the data file "
-    ),
-}
 
 
 @dataclass(frozen=True, slots=True)
@@ -336,15 +320,10 @@ def _failed(job: FinishedJob) -> CallRecord:
     if kind == ending.DIED:  # the worker died under every Python of the computer
         status, kind = ending.DIED, ""
     message = f"{job.reason}; the last computer said: {messages[-1]}" if messages else job.reason
-    if messages and messages[-1].endswith(_OLD_WORKER):
-        message += ": its app version is too old for the option outputs: build a new one with pymw-package"
     return CallRecord(status, type=kind, message=message, log=CallLog.of_streams({}, "", job.stderr))
 
 
 def unloadable_kind(stderr: str) -> str:
-    """Return the kind of Unloadable in the last computer's report, or guess it for an old app version."""
-    if stated := _KIND.findall(stderr):
-        return Unloadable.OTHER if stated[-1] == "other" else str(stated[-1])
-    messages = MESSAGE.findall(stderr)
-    kinds = [kind for message in messages for kind, begin in _OLD_MESSAGES.items() if begin.match(message)]
-    return str(kinds[-1]) if kinds else Unloadable.OTHER
+    """Return the kind of Unloadable in the last computer's report."""
+    stated = _KIND.findall(stderr)
+    return str(stated[-1]) if stated else Unloadable.OTHER

@@ -1,6 +1,6 @@
 """Explains why a task could not change a large input file: volunteers' tasks share it, and may only read it.
 
-The system may have refused a tool, or a task in an older app version. So this goes by the error's words.
+The system may have refused a tool. So this goes by the error's words.
 """
 
 from __future__ import annotations

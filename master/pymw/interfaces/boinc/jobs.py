@@ -13,6 +13,7 @@ from typing import NamedTuple
 
 from pymw_packager.layers.plan import Plan
 from pymw_packager.layers.targets import Target
+from pymw_packager.private_keys import TaskKey
 from pymw_packager.temporary_folder import work_folder
 from pymw_packager.warn_once import WarnOnce
 from pymw_worker.formats import arguments, manifest
@@ -245,7 +246,7 @@ class JobMaker:
     def __init__(
         self,
         backend: Backend,
-        key: task_keys.TaskKey | None,
+        key: TaskKey | None,
         arguments: str,
         preparation: Preparation,
         project: str,

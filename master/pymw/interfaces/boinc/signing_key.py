@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from pymw_packager import store_python
+from pymw_packager.private_keys import PASSPHRASE, TaskKey
 from pymw_worker.formats import signatures
 
 from pymw.boinc.protocol.backend import Backend
@@ -14,7 +15,7 @@ from pymw.errors import InterfaceError, KeyFileError
 from pymw.tasks import task_keys
 
 
-def load_key(backend: Backend, path: Path | None) -> task_keys.TaskKey | None:
+def load_key(backend: Backend, path: Path | None) -> TaskKey | None:
     """Load the key from `path`, the project or the user's directory of keys; None if tasks are unsigned.
 
     Raises InterfaceError, KeyFileError.
@@ -28,7 +29,7 @@ def load_key(backend: Backend, path: Path | None) -> task_keys.TaskKey | None:
     path = path or secret or next(filter(os.path.exists, usual), None)
     if path is None:
         raise KeyFileError(f"{trust}, which this computer lacks: {_remedy(backend, key_ids, has_key=False)}")
-    key = task_keys.load(path, os.environ.get(task_keys.PASSPHRASE, ""))
+    key = task_keys.load(path, os.environ.get(PASSPHRASE, ""))
     if trusted and key.public not in trusted:
         raise InterfaceError(f"{trust}, not {key.id}: {_remedy(backend, key_ids, has_key=True)}")
     return key

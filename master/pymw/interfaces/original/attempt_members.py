@@ -15,6 +15,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import cloudpickle
+from pymw_worker.formats.arguments import WorkerOptions
+from pymw_worker.formats.arguments import write as write_arguments
 
 from pymw.errors import FunctionError, TaskError
 from pymw.interfaces.original.task_files import Files, TaskFiles, read
@@ -99,7 +101,8 @@ class AttemptMembers:
                     raise TaskError(f"the task {self} has no files: its interface calls the function itself")
                 code = self.bundle.whole
                 call = self.call or b""  # a task that has ended has none
-                arguments = code.arguments_file(self._task_name, call, network=self.options.network)
+                options = WorkerOptions(network=self.options.network)
+                arguments = write_arguments(code.digest, self._task_name, call, options)
                 all_files = self._all_files or TaskFiles()
                 self._files = all_files.write(code, arguments, self._task_name)
             return self._files

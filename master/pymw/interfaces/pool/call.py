@@ -14,7 +14,6 @@ from typing import Any
 
 from pymw_worker import text
 from pymw_worker.errors import FormatError, Unreturnable
-from pymw_worker.files import file_watch
 from pymw_worker.formats import outcome
 from pymw_worker.pickling import values
 from pymw_worker.system import durable
@@ -74,9 +73,6 @@ def run(
                 with output_files.completed(folder, wanted):
                     report = _outcome(code, call)
             left = output_files.stop_watching()
-            # A stored bundle of PyMW 1.7.0 brings its own version of this module, which keeps its findings.
-            if unsent := getattr(sys.modules.get(file_watch.__name__), "reports", None):
-                streams.add_findings([unsent.pop()])
         if wanted is not None and report[0] in (ending.VALUE, ending.EXCEPTION):
             left = [] if output_files.keep(wanted, code.inputs()) else left
     except codes.Missing:

@@ -63,7 +63,7 @@ class Tail(io.RawIOBase):
         return len(piece)
 
     def keep(self, piece: bytes) -> None:
-        """Save these bytes, without showing them. Stored bundles of PyMW 1.7.0 call it for their findings."""
+        """Save these bytes, without showing them."""
         self._pieces.append(piece)
         self.size += len(piece)
         while self.size - len(self._pieces[0]) >= LIMIT:

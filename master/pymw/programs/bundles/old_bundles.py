@@ -11,6 +11,12 @@ CALLS_MEMBER = f"{bundle.MODULES}pymw_calls.py"  # a copy of wrappers/calls.py
 CALLS_KEY = "bc48ec80a7300839fedfe9c3f23cfdbf061746a2a89a2c2105f877470243aec3"
 
 _FOREIGN_PATHS = re.compile(rb"""^exec\(['"]\\nimport os, sys\\nif os\.name != .*$""", re.MULTILINE)
+_BEFORE_COPYING = b', "VERSION", None) != version:'
+
+
+def has_copies(data: bytes) -> bool:
+    """Return whether a bundle replaces the worker's modules by its own, for the rest of its process."""
+    return _BEFORE_COPYING in bundle.read(data).function()
 
 
 def without_foreign_paths(source: bytes) -> bytes:

@@ -255,7 +255,7 @@ def test_old_and_new_pythons(carriers, project, find_python, version, stays):
     assert "Warning" not in carrier.stderr()
 
 
-# Replaces one of the worker's modules, as the bundle of another release does, and imports one that uses it.
+# Replaces one of the worker's modules, as a stored bundle of PyMW 1.x does, and imports one that uses it.
 REPLACING = """
 import sys
 from pymw_worker import task_process

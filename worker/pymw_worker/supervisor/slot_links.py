@@ -36,7 +36,7 @@ def remove_own(slot):
 def remove_abandoned(slot):
     """Remove the links that ended jobs have left in the client's other slots.
 
-    A job that is aborted without a process cannot do that itself, and older workers did not. Neither
+    A job that is aborted without a process cannot do that itself. Neither
     a missing process nor a free lock shows that a job has ended, because it may be preempted or postponed.
     Only the client knows, and it then deletes all plain files.
     """

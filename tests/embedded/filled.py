@@ -18,7 +18,8 @@ HOSTILE = "<script>alert(1)</script>\x1b[31m\u202eevil\x00'\""
 PLATFORMS = ("windows_x86_64", "x86_64-pc-linux-gnu", "x86_64-pc-linux-gnu", "arm64-apple-darwin", "odd-one")
 _WORKUNIT = """
 INSERT INTO workunit (name, batch, content, job, created, target_nresults, min_quorum, max_error_results,
-    max_total_results, delay_bound, memory_bound) VALUES (?, ?, x'', ?, ?, 1, 1, 2, 10, 86400, 1e8)"""
+    max_total_results, delay_bound, memory_bound, release)
+VALUES (?, ?, x'', ?, ?, 1, 1, 2, 10, 86400, 1e8, '2.0')"""
 _RESULT = """
 INSERT INTO result (workunit, name, retry, created, state, nonce) VALUES (?, ?, 0, ?, 2, 1)"""
 _SENT = "UPDATE result SET state = 4, host = ?, account = ?, sent = ?, deadline = ? WHERE id = ?"

@@ -12,6 +12,7 @@ from typing import NamedTuple
 
 from pymw.boinc.protocol import jobs
 from pymw.boinc.protocol.jobs import Input, Workunit
+from pymw_packager.names import worker_name
 from pymw_server.embedded.http.uploads import Digest
 from pymw_server.embedded.records import database, hosts, input_files, last_requests, stays, submission
 from pymw_server.embedded.scheduling.request import SchedulerRequest
@@ -32,6 +33,9 @@ KEY = "0" * 32  # of the only account
 INPUTS = (Input("bundle", names.BUNDLE, sticky=True),)  # with which a workunit may stay
 
 
+WORKER = worker_name("0" * 64, network=False)  # by which an app version names its release
+
+
 def empty_project(folder: Path) -> Path:
     """A database with an account and an application."""
     path = folder / "project.sqlite"
@@ -41,6 +45,7 @@ def empty_project(folder: Path) -> Path:
         db.execute("INSERT INTO authenticator VALUES (?, 1)", (hashlib.sha256(KEY.encode()).digest(),))
         db.execute("INSERT INTO app_version VALUES (1, 'p', 100, '7.20.0', 0)")
         db.execute("INSERT INTO app_file VALUES (1, 0, 'main', 1, '', 'sig')")
+        db.execute("INSERT INTO app_file VALUES (1, 1, ?, 1, '', 'sig')", (WORKER,))
     return path
 
 
@@ -90,20 +95,16 @@ class ServerCore:
 
     Args:
         is_checked: False leaves those checks out, for measurements with large projects.
-        can_download: False for an app version before PyMW 1.8.
 
     Attributes:
         allowance, pause, length: Those of the last answer to a worker.
     """
 
-    def __init__(
-        self, folder: Path, settings: Settings, is_checked: bool = True, can_download: bool = True
-    ) -> None:
+    def __init__(self, folder: Path, settings: Settings, is_checked: bool = True) -> None:
         self.settings = settings
         self.allowance: float | None = None
         self.pause = self.length = None
         self._is_checked = is_checked
-        self._can_download = can_download
         self.db = database.connect(empty_project(folder))
         self.db.execute("PRAGMA synchronous = OFF")
         self.db.execute("INSERT INTO input_file (name, nbytes, md5, created) VALUES ('bundle', 1, '', 0)")
@@ -111,9 +112,7 @@ class ServerCore:
 
     def restart(self) -> None:
         """Lose all that is not in the database."""
-        self._scheduler = Scheduler(
-            self.settings, "key", b"secret", str, can_download=lambda _: self._can_download
-        )
+        self._scheduler = Scheduler(self.settings, "key", b"secret", str)
         self._exchange = Exchange(self._scheduler)
 
     def stage(self, name: str, nbytes: int) -> None:

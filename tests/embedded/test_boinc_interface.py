@@ -7,7 +7,6 @@ import shutil
 import subprocess
 import sys
 import time
-import zipfile
 from collections.abc import Iterator
 from contextlib import ExitStack
 from pathlib import Path
@@ -220,21 +219,6 @@ def test_output_files_come_back(answers: Answers) -> None:
     assert answers.leaving.exception(SOON) is None
     assert list(answers.leaving.files) == ["out.csv"]
     assert answers.leaving.files["out.csv"].read_bytes() == b"line\n" * 1_000_000
-
-
-def test_a_project_with_old_workers_refuses_output_files(
-    project: Project, packages: Packages, tmp_path: Path
-) -> None:
-    project.add_version(packages.get("x86_64-pc-linux-gnu", "none"))
-    (archive,) = project.folder.rglob("pymw_worker*.zip")
-    with zipfile.ZipFile(archive) as worker:
-        members = {name: worker.read(name) for name in worker.namelist() if "/outputs." not in name}
-    with zipfile.ZipFile(archive, "w") as worker:
-        for name, data in members.items():
-            worker.writestr(name, data)
-    with pymw.Master(BOINCInterface(project.folder), files_to=tmp_path / "files") as master:
-        error = master.options(outputs="*").submit(leave).exception(SOON)
-        assert isinstance(error, InterfaceError) and "too old for the option outputs" in str(error)
 
 
 @pytest.mark.usual

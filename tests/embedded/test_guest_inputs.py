@@ -15,9 +15,9 @@ pytestmark = pytest.mark.moderate
 
 
 @pytest.fixture
-def computer(tmp_path, can_download, lent):
+def computer(tmp_path, lent):
     settings = Settings(name="Lab", url="http://127.0.0.1/pymw/")
-    with closing(ServerCore(tmp_path, settings, can_download=can_download)) as server:
+    with closing(ServerCore(tmp_path, settings)) as server:
         volunteer = Volunteer(server, 2, 1000 * MB)
         volunteer._computer = replace(volunteer._computer, lent_disk=lent * MB)
         yield volunteer
@@ -30,13 +30,12 @@ def submit(computer, count, megabytes):
 
 
 @pytest.mark.parametrize(
-    ("can_download", "lent", "size", "step"),
+    ("lent", "size", "step"),
     [
-        (True, 0, 900, JOB),
-        (False, 0, 20, LEAVE),
-        (True, 0, 1100, LEAVE),  # the client would abort the carrier
-        (True, 1100, 40, JOB),
-        (True, 1100, 60, LEAVE),  # the other processor may need as much
+        (0, 900, JOB),
+        (0, 1100, LEAVE),  # the client would abort the carrier
+        (1100, 40, JOB),
+        (1100, 60, LEAVE),  # the other processor may need as much
     ],
 )
 def test_a_download_must_fit_into_the_carrier_and_the_lent_disk(computer, size, step):
@@ -45,7 +44,7 @@ def test_a_download_must_fit_into_the_carrier_and_the_lent_disk(computer, size, 
     assert worker.ask() == step
 
 
-@pytest.mark.parametrize(("can_download", "lent"), [(True, 100_000)])
+@pytest.mark.parametrize("lent", [100_000])
 def test_a_carrier_has_room_for_guests_like_its_own_job(computer):
     submit(computer, 1, 5000)
     (worker,) = computer.fetch()
@@ -54,7 +53,7 @@ def test_a_carrier_has_room_for_guests_like_its_own_job(computer):
     assert worker.ask(DONE) == JOB
 
 
-@pytest.mark.parametrize(("can_download", "lent"), [(False, 0), (True, 1010)])
+@pytest.mark.parametrize("lent", [1010])
 def test_jobs_that_are_too_large_for_a_stay_begin_none(computer):
     submit(computer, 8, 8)
     workers = computer.fetch()

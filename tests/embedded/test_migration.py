@@ -170,6 +170,7 @@ def test_the_triggers_count_as_those_of_version_2(tmp_path):
     with opened(upgrade(layout)) as earlier, opened(layout.database) as db:
         old, new = columns(earlier), columns(db)
         in_both = {table: old[table].keys() & new[table].keys() for table in old.keys() & new.keys()}
+        db.execute("DROP TRIGGER job_of_earlier_program")  # the same statements must run on both
         for number in range(1500):
             step = re.sub(r"{(.*?)}", lambda found: chance.choice(found[1].split("|")), chance.choice(_STEPS))
             values = {"n": number}

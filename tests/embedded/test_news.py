@@ -23,8 +23,6 @@ from pymw_server.embedded.backend import EmbeddedBackend
 from pymw_server.embedded.http import serve
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project
-from pymw_server.embedded.rpc import handler
-from pymw_server.embedded.rpc.queries import Refusal
 
 from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.support.soak import rounds
@@ -158,21 +156,6 @@ def test_a_job_that_ends_before_the_reply_to_its_submission_is_not_missed(
         submit(by_url, 2)
         assert waiting.result(NEVER / 5) == {f"{BATCH}_2": b"second"}
     assert first.name in client.tasks
-
-
-def test_a_program_polls_a_server_of_an_earlier_release(
-    project: Project, http: httpx.Client, new_client: NewClient, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    async def unknown(*arguments: object) -> str:
-        raise Refusal("bad command")
-
-    monkeypatch.setattr(handler.FinishedJobs, "answer", unknown)
-    monkeypatch.setenv("PYMW_ACCOUNT_KEY", project.owner_key())
-    with closing(remote.RemoteBackend(f"{http.base_url}/pymw/")) as backend:
-        submit(backend)
-        compute(new_client(), b"value")
-        with next_values(backend) as waiting:
-            assert waiting.result(NEVER / 5) == {f"{BATCH}_1": b"value"}
 
 
 def test_only_the_owner_may_wait_for_jobs(http: httpx.Client) -> None:

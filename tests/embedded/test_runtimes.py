@@ -17,6 +17,7 @@ from pymw_server.embedded.records.app_versions import CopiedFile, NewVersion, Si
 from pymw_server.protocol import code_signing
 
 from tests.embedded.fake_volunteer import PLATFORM, FakeVolunteer, Reply
+from tests.embedded.server_core import WORKER
 
 NewClient = Callable[..., FakeVolunteer]
 Submit = Callable[..., Workunit]
@@ -25,7 +26,7 @@ WINDOWS = "windows_intelx86"
 
 def add(project: Project, folder: str, number: int = 100) -> None:
     """Let the project have an app version, as if it had been built into a folder of this name."""
-    names = [Path(f"{kind}_{number}_{folder}") for kind in ("pymw", "python")]
+    names = [Path(f"{kind}_{number}_{folder}") for kind in ("pymw", "python")] + [Path(WORKER)]
     version = NewVersion(folder, number, "7", tuple(CopiedFile(name, hashes(b"x"), "") for name in names))
     key = code_signing.read_private(Layout(project.folder).read_key("code_sign_private"))
     with project._writing() as db:

@@ -14,7 +14,6 @@ from pymw.boinc.protocol.statuses import Outcome, Validity
 from pymw.boinc.protocol.task_messages import TaskMessages, text
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project, Success
-from pymw_server.embedded.records import app_versions
 from pymw_server.embedded.stays import client_queue, exchange, long_polls
 from pymw_worker import names
 from pymw_worker.stay import messages
@@ -114,23 +113,19 @@ def test_a_waiting_worker_gets_a_job_as_soon_as_it_is_submitted(
         assert answer.result().job.name == "guest_0"
 
 
-@pytest.mark.parametrize(("can_download", "is_shared"), [(True, False), (True, True), (False, False)])
+@pytest.mark.parametrize("is_shared", [False, True])
 def test_the_files_of_an_answer_that_was_cut_come_as_downloads_which_can_resume(
     project: Project,
     request: pytest.FixtureRequest,
-    monkeypatch: pytest.MonkeyPatch,
-    can_download: bool,
     is_shared: bool,
 ) -> None:
-    if not can_download:
-        monkeypatch.setattr(app_versions, "can_download", lambda *_: False)
     worker = request.getfixturevalue("stay")()
     code = Input(project.stage(b"other code", "bundle"), names.BUNDLE, sticky=True)
     data = Input(project.stage(bytes(900_000), "data"), "pymw_data_0", sticky=is_shared)
     project.submit([Workunit(name="guest", inputs=(code, data))])
     assert len(worker.post().content) > 900_000
     job = worker.ask().job
-    assert set(job.downloads) == ({data.file} if can_download else set())
+    assert set(job.downloads) == {data.file}
     assert set(job.files) == {code.file, data.file} - set(job.downloads)
 
 

@@ -14,11 +14,12 @@ from pymw.boinc.protocol.jobs import Input, Workunit
 from pymw.boinc.remote import account_key
 from pymw.cli.main import main
 from pymw.files import data_files
+from pymw_packager.releases import Release
 from pymw_server.embedded import backend
 from pymw_server.embedded.http import app
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project
-from pymw_server.embedded.records import app_versions, database
+from pymw_server.embedded.records import database
 from pymw_server.embedded.scheduling import work_choice
 from pymw_server.embedded.validation import deadlines
 
@@ -168,7 +169,7 @@ def test_an_idle_project_sends_one_tidying_task_when_an_archive_has_expired(
     computer.archives.clear()
     computer.client.no_new_tasks = obstacle == "no new tasks"
     if obstacle == "an older worker":
-        monkeypatch.setattr(app_versions, "_has", lambda *_: False)
+        monkeypatch.setattr("pymw_packager.releases.CURRENT", Release(99, 0))
     computer.client.ask(lose=True)
     assert computer.work() == ([] if obstacle else ["tidy"])
     assert project.hosts()[0].errors == 0
@@ -182,11 +183,9 @@ def unloadable(message: str, kind: str) -> str:
     ("fault", "kind"),
     [
         ("is not the one that the code bundle names", "damaged"),
-        ("is not the one that the code bundle names", "untrusted"),
         ("is gone from this computer", "damaged"),
-        ("is not the one that the arguments name", "untrusted"),
     ],
-    ids=["this worker", "an older one", "a removed archive", "the words for a parcel"],
+    ids=["other bytes", "a removed archive"],
 )
 def test_a_volunteer_s_damaged_layer_is_downloaded_again_once(
     project: Project, new_client: NewClient, fault: str, kind: str

@@ -4,15 +4,10 @@ import json
 import random
 import re
 from collections.abc import Callable
-from contextlib import closing
-from pathlib import Path
 
 import httpx
 from pymw.boinc.protocol import project_facts, rpc_format
 from pymw.boinc.protocol.jobs import Workunit
-from pymw.interfaces.boinc.jobs import Refusals
-from pymw.tasks.options import Options
-from pymw_server.embedded.backend import EmbeddedBackend
 from pymw_server.embedded.http.serve import only_server
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project
@@ -111,13 +106,6 @@ def test_a_job_keeps_its_card_by_url(http: httpx.Client, submit: Submit) -> None
     job = rpc_format.job(submit(gpu="cuda", gpu_memory=2**34)).removeprefix("<job>")
     assert (job_format.read_job(job).gpu, job_format.read_job(job).gpu_memory) == ("cuda", 2**34)
     assert "gpu" not in json.loads(submit("plain").text())  # older programs' jobs stay the same
-
-
-def test_a_project_that_offers_no_cards_gets_no_such_job(project: Project, monkeypatch) -> None:
-    with closing(EmbeddedBackend(Path(project.folder))) as backend:
-        assert Refusals(backend).of_card(Options(gpu="cuda")) is None
-        monkeypatch.setattr(Project, "gpus", lambda project: ("",))  # as with old app versions
-        assert "too old for the option gpu" in str(Refusals(backend).of_card(Options(gpu="cuda")))
 
 
 def test_any_description_gives_cards_that_can_be_stored() -> None:

@@ -17,7 +17,6 @@ from types import SimpleNamespace
 import pymw
 import pytest
 from pymw import errors
-from pymw.boinc.protocol.project_facts import Pythons
 from pymw.boinc.remote.account_key import VARIABLE
 from pymw.dispatching.narrow_computers import NumpyIntegers, Repetitions
 from pymw.programs import code_bundle
@@ -200,16 +199,6 @@ def test_options_that_no_computer_can_meet_are_refused(unlike: Site) -> None:
         with pytest.raises(errors.InterfaceError) as raised:
             master.submit(platform_here).result(SOON)
         assert "4 GB of memory, which a 32-bit computer cannot address" in str(raised.value)
-
-
-def test_a_server_that_would_ignore_the_option_refuses_it(unlike: Site, monkeypatch) -> None:
-    """PyMW 1.0 names its Pythons, and no targets."""
-    monkeypatch.setattr("pymw_server.embedded.records.app_versions.targets", lambda *_: ())
-    monkeypatch.setattr("pymw_server.embedded.records.app_versions.pythons", lambda *_: [Pythons("", "2.5-")])
-    with pymw.Master("boinc", project=unlike.url) as master:
-        assert master.options(memory=4e9).submit(abs, -1).result(SOON) == 1
-        with pytest.raises(errors.InterfaceError, match="serve it with a newer PyMW"):
-            master.options(platforms="64-bit").submit(platform_here).result(SOON)
 
 
 @pytest.mark.parametrize(("by_url", "chunksize"), [(True, 3), *more((False, None), (False, 1))])

@@ -22,7 +22,7 @@ def served(mariadb: MariaDB, tmp_path_factory: pytest.TempPathFactory) -> Iterat
             patch.setenv(name, value)
         project = StockProject(folder, mariadb.create_database())
         install_create_work(project.home)
-        Facts("pymw", (), 1, output_files=True).write(project.home.facts)
+        Facts("pymw", (), 1).write(project.home.facts)
         command = [
             sys.executable,
             "-m",

@@ -63,7 +63,7 @@ def test_a_fresh_project_gets_everything(fresh_project: FreshProject, key: Path,
         assert config_of(fresh_project, "1.00", platform).trust == (public,)
         assert f"{platform} added with ID {rows[100, platform]}" in output
     assert project_facts.read(fresh_project.home.facts) == project_facts.Facts(
-        "pymw", (public,), 1, (), PYTHONS, output_files=True, targets=TARGETS, layer_apps=LAYER_APPS
+        "pymw", (public,), 1, (), PYTHONS, targets=TARGETS, layer_apps=LAYER_APPS
     )
     assert stat.S_IMODE(fresh_project.home.facts.stat().st_mode) == 0o644
     assert output.splitlines()[-1].startswith(
@@ -209,7 +209,6 @@ def test_an_upgrade_makes_the_next_version_with_the_same_keys_and_platforms(
         3,
         (),
         PYTHONS,
-        output_files=True,
         targets=tuple(map(Target, sorted(platforms))),
         layer_apps=tuple(sorted(f"pymw_on_{name}" for name in platforms)),
     )

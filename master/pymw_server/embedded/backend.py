@@ -26,6 +26,7 @@ from pymw.boinc.protocol.abilities import (
 )
 from pymw.boinc.protocol.backend import Backend, FinishedJob, Job
 from pymw.boinc.protocol.project_facts import Pythons
+from pymw.boinc.protocol.project_releases import ProjectReleases
 from pymw.boinc.protocol.task_messages import TaskMessages
 from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.errors import ProjectError, PyMWError
@@ -33,10 +34,12 @@ from pymw.system import full_disks
 from pymw.system.files import free_bytes
 from pymw.tasks import task_keys
 from pymw.tasks.counts import FunctionCounts
+from pymw.terminal import typed
 from pymw_packager.layers.targets import Target
 from pymw_packager.private_files import own_keys
 from pymw_packager.warn_once import WarnOnce
 from pymw_worker import names
+from pymw_worker.gpu.cards import TITLES
 
 from pymw_server.embedded import task_key_files
 from pymw_server.embedded.layout import Layout
@@ -70,14 +73,17 @@ class EmbeddedBackend(Backend):
             return (), None
         return (task_keys.read_public(secret).public,), task_key_files.secret_half(layout)
 
-    def sends_files(self) -> bool:
-        return self._project.sends_files()
+    def releases(self) -> ProjectReleases:
+        return self._project.releases()
 
-    def shares_disks(self) -> bool:
-        return self._project.shares_disks()
+    def server_remedy(self) -> str:
+        return f"stop the server, and start it again with `pymw project serve {typed(self._project.folder)}`"
+
+    def app_version_remedy(self, folders: Sequence[str]) -> str:
+        return self._project.app_version_remedy(folders)
 
     def cards(self) -> tuple[Sequence[str], int | None]:
-        return self._project.gpus(), None
+        return ("", *TITLES), None
 
     def pythons(self) -> Sequence[Pythons]:
         return self._project.pythons()

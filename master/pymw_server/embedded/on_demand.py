@@ -80,7 +80,7 @@ class _Demand:
         """Order the app versions that this computer and the project's computers lack."""
         versions = app_versions.all_versions(db)
         for platforms in [[usual.own_platform()], *app_versions.computers(db, time.time())]:
-            python = app_versions.choose(versions, platforms).get("")
+            python = app_versions.choose(app_versions.for_computer(versions, platforms))
             self._order(db, platforms, python.platform if python else "")
 
     def awaited(self, db: sqlite3.Connection, platforms: Sequence[str], available: str) -> Build | None:

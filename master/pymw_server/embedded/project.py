@@ -26,12 +26,14 @@ from pymw.boinc.protocol.backend import DiskFull
 from pymw.boinc.protocol.endings import Attempt
 from pymw.boinc.protocol.jobs import Input, Output, Workunit
 from pymw.boinc.protocol.project_facts import Pythons
+from pymw.boinc.protocol.project_releases import ProjectReleases
 from pymw.boinc.protocol.task_messages import TaskMessages
 from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.errors import ProjectConflict, ProjectError
 from pymw.system import files, full_disks
 from pymw.tasks.counts import FunctionCounts
 from pymw.terminal import typed
+from pymw_packager import releases
 from pymw_packager.layers.targets import Target
 from pymw_packager.user_path import user_path
 
@@ -279,35 +281,27 @@ class Project:
         """Return the Pythons of the app versions that volunteers get now."""
         with self._reading() as db:
             versions = app_versions.all_versions(db)
-        return app_versions.pythons(self._layout, versions)
+        return app_versions.pythons(self._layout, versions, releases.CURRENT)
 
     def targets(self) -> tuple[Target, ...]:
         """Describe the app versions that the project's computers get."""
         with self._reading() as db:
-            return app_versions.targets(db, self._layout)
+            return app_versions.targets(db, self._layout, releases.CURRENT)
 
     def attended_platforms(self) -> tuple[str, ...]:
         """Return the platforms of the app versions that the computers of the last day get."""
         with self._reading() as db:
-            return app_versions.attended(db, time.time())
+            return app_versions.attended(db, time.time(), releases.CURRENT)
 
-    def gpus(self) -> tuple[str, ...]:
-        """Return the values of the option gpu that its app versions support."""
+    def releases(self) -> ProjectReleases:
+        """Return the releases of its server and its app versions."""
         with self._reading() as db:
-            versions = app_versions.all_versions(db)
-        return app_versions.gpus(self._layout, versions)
+            return packaging.project_releases(db, self._layout)
 
-    def shares_disks(self) -> bool:
-        """Return whether computers get a worker that supports the option shared_disk."""
+    def app_version_remedy(self, folders: Sequence[str]) -> str:
+        """Return what replaces the outdated app versions with these folders' names."""
         with self._reading() as db:
-            versions = app_versions.all_versions(db)
-        return app_versions.share_disks(self._layout, versions)
-
-    def sends_files(self) -> bool:
-        """Return whether volunteers get a worker that supports output files."""
-        with self._reading() as db:
-            versions = app_versions.all_versions(db)
-        return app_versions.send_files(self._layout, versions)
+            return packaging.remedy(db, self._layout, self.settings, folders)
 
     def stage(self, data: bytes | Path, kind: str) -> str:
         """Store bytes or a file for clients; return its name, which is `kind` and a hash of the content.

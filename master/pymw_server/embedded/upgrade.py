@@ -2,7 +2,7 @@
 
 It needs the database for itself. Every connection to a database with a log (WAL) holds a shared lock on it
 until it is closed, so an exclusive lock proves that no earlier server or program is still at work. Afterwards
-they refuse the database. So no other code has to reckon with an earlier server beside it.
+they refuse the database. A database of today's version only learns the server's release.
 """
 
 from __future__ import annotations
@@ -16,10 +16,11 @@ from pathlib import Path
 from pymw.errors import ProjectError
 from pymw.system import files
 from pymw.terminal import typed
+from pymw_packager import releases
 from pymw_worker.system import durable
 
 from pymw_server.embedded.layout import Layout
-from pymw_server.embedded.records import accounts, database
+from pymw_server.embedded.records import accounts, database, earlier_releases
 from pymw_server.embedded.records.schema import SCHEMA
 
 _PATIENCE_MILLISECONDS = 2000  # for a command that has the database open for a moment
@@ -28,7 +29,7 @@ log = logging.getLogger("pymw.server")
 
 
 def upgrade(layout: Layout) -> Path | None:
-    """Upgrade a project's database; return the copy of the earlier one, or None if it needs no upgrade.
+    """Upgrade a project's database; return the copy of the earlier one, or None if its version stays.
 
     Raises ProjectError. After an error or a kill, the database is either as it was, or wholly upgraded.
     """
@@ -37,6 +38,7 @@ def upgrade(layout: Layout) -> Path | None:
         database.error_context("upgraded", layout.database),
     ):
         if database.schema_of(db) == SCHEMA:
+            _name_release(db, layout)
             _enable_shrinking(db, layout)
             return None
         _lock(db, layout)
@@ -50,9 +52,26 @@ def upgrade(layout: Layout) -> Path | None:
             if version == 1:
                 _write_keys(db, new, layout)
             new.execute(f"PRAGMA user_version = {SCHEMA}")
+            database.note_release(new)
             db.execute("PRAGMA synchronous = FULL")
             new.backup(db)  # replaces all pages in one transaction, so none keeps a plain key
     return kept
+
+
+def _name_release(db: sqlite3.Connection, layout: Layout) -> None:
+    """Record this PyMW's release in a database of today's version. Programs may keep it open meanwhile."""
+    release = database.release_of(db)
+    if release == releases.CURRENT:
+        return
+    if layout.is_served():
+        raise ProjectError(
+            f"a server of {release.title} serves {layout.folder}: stop it, and run "
+            f"`pymw project serve {typed(layout.folder)}` again"
+        )
+    with database.transaction(db):
+        if not earlier_releases.has_releases(db):
+            earlier_releases.add_releases(db)
+        database.note_release(db)
 
 
 def _enable_shrinking(db: sqlite3.Connection, layout: Layout) -> None:

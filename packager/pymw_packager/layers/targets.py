@@ -2,7 +2,6 @@
 
 import json
 import re
-import zipfile
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import asdict, dataclass, field, replace
@@ -26,7 +25,7 @@ class Target:
         platform: BOINC's name.
         python: the version of its Python, such as ``3.11.9``; "" if it uses the volunteer's.
         is_lean: whether that Python lacks modules which packages may need.
-        takes_layers: whether its worker and its server support layers.
+        takes_layers: whether its server can send it layers.
         packages: the version of each package in it, by normalized name.
         libraries: the file names of the shared libraries in it; none if they are unknown.
         goes_to_others: whether computers of a wider platform also get its jobs. It is not published.
@@ -62,18 +61,16 @@ def read(platform: str, launcher: Path, *others: Path) -> Target:
     files = {file.name: file for file in others}
     try:
         config = launcher_config.of_launcher(launcher, files.get(names.config_name(launcher.name), launcher))
-        with zipfile.ZipFile(files[config.worker]) as worker:
-            takes_layers = "pymw_worker/layers/choice.py" in worker.namelist()
         entry, download = config.payload, _download([launcher, *others])
         if entry is None or entry.version is None:
-            return Target(platform, takes_layers=takes_layers, download=download)
+            return Target(platform, takes_layers=True, download=download)
         named = _PAYLOAD.match(entry.name)
         packages, libraries = _contents(files[entry.name], entry.sha256, platform)
-    except (PackagerError, OSError, KeyError, zipfile.BadZipFile):
+    except (PackagerError, OSError, KeyError):
         return Target(platform)
     python = named["version"] if named else entry.version
     is_lean = "_lean_" in entry.name
-    return Target(platform, python, is_lean, takes_layers, packages, libraries, download=download)
+    return Target(platform, python, is_lean, True, packages, libraries, download=download)
 
 
 def on_stock_server(version: Path, folders: Iterable[str]) -> tuple[Target, ...]:
@@ -135,7 +132,8 @@ def _contents(path: Path, sha256: str, platform: str) -> tuple[Mapping[str, str]
 def as_json(targets: Iterable[Target]) -> dict[str, object]:
     """Return the keys under which a project publishes its targets.
 
-    Libraries and downloads have their own keys, because earlier releases refuse a target with other fields.
+    Libraries and downloads have their own keys, because programs before 2.0 refuse a target with
+    other fields, and must still fetch their results.
     """
     entries = [asdict(each) for each in targets]
     libraries, downloads = {}, {}

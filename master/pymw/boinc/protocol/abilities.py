@@ -117,21 +117,13 @@ class StatesOffers:
         """Return what gives the project a later server once PyMW is upgraded there, as an imperative."""
         return f"run `{self.packaging_command()} --restart`"
 
-    def app_version_remedy(self, folders: Collection[str]) -> str:
+    def app_version_remedy(self, folders: Sequence[str]) -> str:
         """Return what replaces the app versions with these folders' names, as an imperative."""
         return f"run `{self.packaging_command()} --restart` on its server"
 
     def can_agree(self, agreement: Agreement) -> bool:
         """Return whether the project can check that results agree in this way."""
         return True
-
-    def sends_files(self) -> bool:
-        """Return whether tasks may have output files."""
-        return True
-
-    def shares_disks(self) -> bool:
-        """Return whether tasks may have the option shared_disk."""
-        return False
 
     def offers_cores(self, cores: int) -> bool:
         """Return whether a task may use this many cores."""
@@ -251,7 +243,7 @@ class StoredPiece:
         number: Later pieces have higher ones.
         part: A name that only the pieces of this part have.
         host: The number of the computer that has sent it.
-        platform: That of its app version; "" from a server of PyMW 1.7.0.
+        platform: That of its app version.
         is_scripts: Whether a join script has started that computer.
     """
 

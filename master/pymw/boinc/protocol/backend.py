@@ -367,17 +367,11 @@ class DescribedBackend(Backend):
         """A stock server is as old as the older of its setup and its running assimilator."""
         facts = self._facts
         if self.is_embedded or (status := self._status()).is_stale():
-            return ProjectReleases(facts.release, facts.app_releases)
+            return ProjectReleases(facts.release, facts.app_releases, frozenset(facts.renewing))
         return ProjectReleases(min(facts.release, status.release), status.app_releases or facts.app_releases)
 
     def can_agree(self, agreement: Agreement) -> bool:
         return kind_of(agreement) in (BITWISE, PORTABLE, *self._facts.agreements)
-
-    def sends_files(self) -> bool:
-        return self._facts.output_files
-
-    def shares_disks(self) -> bool:
-        return self._facts.shared_disk
 
     def offers_cores(self, cores: int) -> bool:
         return self._facts.cores in (ANY_CORES, cores)
@@ -415,9 +409,7 @@ class DescribedBackend(Backend):
         """A stock server restricts a job by the applications through which it sends layers."""
         facts = self._facts
         if self.is_embedded:
-            # A server of PyMW 1.0 ignores a job's platforms. It names its Pythons, but describes no targets.
-            is_too_old = facts.pythons and not facts.targets
-            return PlatformOffer() if is_too_old else PlatformOffer.of_embedded_project()
+            return PlatformOffer.of_embedded_project()
         served = [target.platform for target in facts.targets]
         app = CARD_APP if has_card else APP
         return PlatformOffer(served, [name for name in served if platform_app(app, name) in facts.layer_apps])

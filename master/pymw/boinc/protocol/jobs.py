@@ -9,6 +9,7 @@ import secrets
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from pymw_packager import releases
 from pymw_packager.releases import CURRENT, Release
 from pymw_worker import names
 from pymw_worker.formats import manifest
@@ -248,7 +249,7 @@ class Workunit:
         fields = _fields_of(self)
         fields["inputs"] = [_fields_of(file) for file in self.inputs]
         fields["outputs"] = [_fields_of(output) for output in self.outputs]
-        # Servers of earlier versions could not read these.
+        # The project stores these beside the text.
         del fields["function"], fields["calls"], fields["network"], fields["priority"], fields["is_transient"]
         del fields["release"]
         for name, usual in _ADDED.items():
@@ -271,14 +272,14 @@ class Workunit:
 
 # A server reads a workunit at each request of a client that has it. An entry takes 5 kB, also after its end.
 @functools.lru_cache(maxsize=2000)
-def read(text: str) -> Workunit:
-    """Read what `Workunit.text` wrote."""
+def read(text: str, release: str = str(CURRENT)) -> Workunit:
+    """Read what `Workunit.text` wrote. Pass its stored release if an app version is to be chosen for it."""
     fields: dict[str, Any] = json.loads(text)
     for part in (fields, *fields["inputs"]):
         part["platforms"] = tuple(part.get("platforms", ()))
     fields["inputs"] = tuple(Input(**file) for file in fields["inputs"])
     fields["outputs"] = tuple(Output(**file) for file in fields["outputs"])
-    return Workunit(**fields)
+    return Workunit(**fields, release=releases.parse(release))
 
 
 def new_nonce() -> int:

@@ -29,6 +29,8 @@ from pymw.system import files
 FORMAT = 1
 ANY_CORES = 0
 _COMMONEST_PLATFORM = "x86_64-pc-linux-gnu"
+# Without these keys, a program before 2.0 would blame the project's age, or not fetch its tasks' files.
+_FOR_EARLIER_PROGRAMS = {"output_files": True, "shared_disk": True}
 _KEY = re.compile("[0-9a-f]{64}")
 
 
@@ -130,8 +132,6 @@ class Facts:
         min_quorum: results that must agree by default.
         agreements: what it offers besides equal results: CLOSE, ALIKE or FUNCTION (tasks/agreement.py).
         pythons: those of the volunteers' app versions; empty if the project does not report them.
-        messages: whether it answers query_messages (docs/contributors/servers.md).
-        output_files: whether tasks may have output files.
         cores: of each task; ANY_CORES if programs choose.
         runtimes: where tasks may run; "" is a normal Python.
         targets: the app versions that its computers get.
@@ -139,9 +139,8 @@ class Facts:
         gpu_memory: bytes that each task's card has at least; None if programs choose.
         layer_apps: a stock server's applications for single platforms, which send layers (layer_list.py).
         keep_batches: the days after which an embedded project deletes uncollected results; 0 for never.
-        shared_disk: whether tasks may have that option.
         release: of the server's PyMW.
-        app_releases: as `ProjectReleases.app_versions`.
+        app_releases, renewing: as `app_versions` and `renewing` of ProjectReleases.
     """
 
     app: str
@@ -149,8 +148,6 @@ class Facts:
     min_quorum: int
     agreements: tuple[str, ...] = ()
     pythons: tuple[Pythons, ...] = ()
-    messages: bool = False
-    output_files: bool = False
     cores: int = 1
     runtimes: tuple[str, ...] = ("",)
     targets: tuple[Target, ...] = ()
@@ -158,9 +155,9 @@ class Facts:
     gpu_memory: int | None = None
     layer_apps: tuple[str, ...] = ()
     keep_batches: float = 0.0
-    shared_disk: bool = False
     release: releases.Release = releases.CURRENT
     app_releases: Mapping[str, releases.Release] = field(default_factory=dict)
+    renewing: tuple[str, ...] = ()
 
     @property
     def gpu(self) -> str:
@@ -169,16 +166,10 @@ class Facts:
 
     def text(self) -> str:
         """Return the content of the file."""
-        content = {"format": FORMAT, **asdict(self), "release": str(self.release)}
+        content = {"format": FORMAT, **_FOR_EARLIER_PROGRAMS, **asdict(self), "release": str(self.release)}
         content["app_releases"] = {folder: str(release) for folder, release in self.app_releases.items()}
-        usual = {"pythons": (), "messages": False, "output_files": False, "cores": 1, "runtimes": ("",)}
-        usual |= {
-            "gpus": ("",),
-            "gpu_memory": None,
-            "layer_apps": (),
-            "keep_batches": 0,
-            "shared_disk": False,
-        }
+        usual = {"pythons": (), "cores": 1, "runtimes": ("",), "gpus": ("",), "gpu_memory": None}
+        usual |= {"layer_apps": (), "keep_batches": 0, "renewing": ()}
         for name, value in usual.items():
             if content[name] == value:
                 del content[name]
@@ -238,9 +229,6 @@ def parse(data: bytes) -> Facts:
         min_quorum=_integer("a min_quorum", content.get("min_quorum"), 1, 100),
         agreements=_words("agreements", content.get("agreements", [])),
         pythons=_pythons(content.get("pythons", [])),
-        messages=content.get("messages") is True,
-        output_files=content.get("output_files") is True,
-        shared_disk=content.get("shared_disk") is True,
         cores=_integer("cores", content.get("cores", 1), 0, MOST_CORES),
         runtimes=_words("runtimes", content.get("runtimes", [""])),
         targets=targets.parse(content),
@@ -250,6 +238,7 @@ def parse(data: bytes) -> Facts:
         keep_batches=keep_batches,
         release=releases.parse(content["release"]) if "release" in content else releases.UNNAMED,
         app_releases=parse_app_releases(content.get("app_releases", {})),
+        renewing=_words("renewing", content.get("renewing", [])),
     )
 
 

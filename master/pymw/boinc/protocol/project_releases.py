@@ -14,6 +14,8 @@ from dataclasses import dataclass, field
 from pymw_packager import releases
 from pymw_packager.releases import Release
 
+# Of a request for pymw.json or the status: an embedded project describes what it offers to this release.
+HEADER = "PyMW-Release"
 _FOLDER = re.compile(r"[\w.+-]{1,200}", re.ASCII)
 
 

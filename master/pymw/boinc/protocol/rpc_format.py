@@ -44,8 +44,8 @@ def job(workunit: Workunit) -> str:
         templates.output_template(workunit),
         *(_input_file(file) for file in workunit.inputs),
         # For an embedded project; a stock server ignores them.
+        element("release", workunit.release),
         element("cores", workunit.cores) if workunit.cores > 1 else "",
-        # Older projects treat every <alike> as true.
         f"<alike>{workunit.alike if workunit.alike == VERSION else ''}</alike>\n" if workunit.alike else "",
         "<by_program/>\n" if workunit.by_program else "",
         "<in_parts/>\n" if workunit.in_parts else "",

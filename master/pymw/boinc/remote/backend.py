@@ -13,7 +13,6 @@ import threading
 import time
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, suppress
-from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -21,11 +20,12 @@ from typing import Any
 from pymw_packager import hashing
 from pymw_packager.layers.targets import Target
 from pymw_packager.names import APP
+from pymw_packager.releases import CURRENT
 from pymw_packager.temporary_folder import TemporaryFolder
 from pymw_packager.warn_once import WarnOnce
 from pymw_worker.system import durable
 
-from pymw.boinc.protocol import job_names, project_facts, project_status, rpc_format
+from pymw.boinc.protocol import job_names, project_facts, project_releases, project_status, rpc_format
 from pymw.boinc.protocol.abilities import Advice, Comparison, FailedCalls, Overview, StoredPiece
 from pymw.boinc.protocol.backend import (
     DescribedBackend,
@@ -41,6 +41,7 @@ from pymw.boinc.protocol.job_names import batch_of
 from pymw.boinc.protocol.jobs import Workunit
 from pymw.boinc.protocol.layer_list import LAYERS_APP
 from pymw.boinc.protocol.project_facts import Facts
+from pymw.boinc.protocol.project_releases import ProjectReleases
 from pymw.boinc.protocol.project_status import Status
 from pymw.boinc.protocol.task_messages import TaskMessages
 from pymw.boinc.protocol.waiting_reasons import SENT, Reason
@@ -84,6 +85,8 @@ _JOBS_IN_ABORT = _FILES_IN_RELEASE = 200
 _NO_BATCH = "no batch named "  # how the project rejects a query for an unknown one
 _STATES = {UNSENT: JobState.UNSENT, WORKING: JobState.TAKEN, DONE: JobState.DONE}
 _REASONS = 200  # jobs in one query for reasons
+_FRESH = 1.0  # seconds for which the project's releases are not asked for again
+_OWN_RELEASE = {project_releases.HEADER: str(CURRENT)}
 
 
 class RemoteBackend(DescribedBackend):
@@ -104,7 +107,7 @@ class RemoteBackend(DescribedBackend):
         except BaseException:
             self._http.close()
             raise
-        self.is_embedded = self._reports_reasons = is_embedded(self._facts)
+        self.is_embedded = self.takes_messages = is_embedded(self._facts)
         self._closing = threading.Event()
         self._outages = WarnOnce()
         self._http.has_worked = True
@@ -128,7 +131,7 @@ class RemoteBackend(DescribedBackend):
         self._changes_since, self._last_sweep = 0.0, 0.0
         self._last_answer = self._last_change = time.monotonic()
         self._next_query = 0.0
-        self.takes_messages = self._facts.messages
+        self._facts_time = time.monotonic()
         self._last_messages: dict[str, int] = {}  # by batch
         self._next_messages = 0.0
         self._last_status = Status()
@@ -171,8 +174,7 @@ class RemoteBackend(DescribedBackend):
         """Ask an embedded project to remove files. On a stock server they expire by themselves."""
         released = names[:_FILES_IN_RELEASE]
         if self.is_embedded:
-            with suppress(Rejected):  # servers of earlier versions lack the call
-                released = self._quick_rpc.release_files(released)
+            released = self._quick_rpc.release_files(released)
         for name in released:
             self._bundles.pop(name, None)
             (self._folder.path / name).unlink(missing_ok=True)
@@ -181,8 +183,7 @@ class RemoteBackend(DescribedBackend):
     def release_jobs(self, names: Sequence[str]) -> Sequence[str]:
         """Ask an embedded project to remove jobs. A stock server removes only whole BOINC batches."""
         if self.is_embedded:
-            with suppress(Rejected):  # servers of earlier versions lack the call
-                names = self._quick_rpc.release_jobs(names)
+            names = self._quick_rpc.release_jobs(names)
         else:
             for batch in self._jobs.batches_within(names):
                 self._quick_rpc.retire_batch(batch.id)
@@ -345,22 +346,18 @@ class RemoteBackend(DescribedBackend):
     def delivered_calls(self, batch: str) -> Mapping[str, int]:
         try:
             return self._quick_rpc.delivered_calls(batch) if self.is_embedded else {}
-        except (Unreachable, Rejected, ReplyTooLarge):  # servers of earlier versions lack the call
+        except (Unreachable, ReplyTooLarge):
             return {}
 
     def recall(self, names: Sequence[str]) -> set[str]:
-        try:
-            unbegun = self._quick_rpc.recall_jobs(names)
-        except Rejected:  # servers of earlier versions lack the call, so their last report must do
-            unbegun = {name for name in names if self._jobs.status(name) == UNSENT}
-            self.cancel(sorted(unbegun))
+        unbegun = self._quick_rpc.recall_jobs(names)
         self._jobs.mark_cancelled(unbegun)
         return unbegun
 
     def failed_calls(self, names: Sequence[str]) -> Mapping[str, FailedCalls]:
         try:
             return self._quick_rpc.failed_calls(names) if self.is_embedded else {}
-        except (Unreachable, Rejected, ReplyTooLarge):  # servers of earlier versions lack the call
+        except (Unreachable, ReplyTooLarge):
             return {}
 
     def pieces(self, after: Mapping[str, int]) -> Sequence[StoredPiece]:
@@ -369,7 +366,7 @@ class RemoteBackend(DescribedBackend):
     def note_calls(self, batch: str, functions: Mapping[str, FunctionCounts], earlier: Sequence[str]) -> bool:
         try:
             return self.is_embedded and self._quick_rpc.note_calls(f"{batch}_1", functions, earlier)
-        except (Unreachable, Rejected):  # servers of earlier versions lack the call
+        except Unreachable:
             return False
 
     def advice(self, batch: str) -> Advice | None:
@@ -398,33 +395,29 @@ class RemoteBackend(DescribedBackend):
 
     def reasons(self, names: Sequence[str]) -> dict[str, Reason]:
         """Ask an embedded project; a stock one only reports which jobs volunteers have."""
-        if self._reports_reasons:
-            try:
-                parts = [
-                    self._quick_rpc.reasons(names[start : start + _REASONS])
-                    for start in range(0, len(names), _REASONS)
-                ]
-                return {name: reason for part in parts for name, reason in part.items()}
-            except Rejected:  # by a server of an earlier version
-                self._reports_reasons = False
+        if self.is_embedded:
+            starts = range(0, len(names), _REASONS)
+            parts = [self._quick_rpc.reasons(names[start : start + _REASONS]) for start in starts]
+            return {name: reason for part in parts for name, reason in part.items()}
         known = {
             UNSENT: Reason("queue", "no computer has taken it yet"),
             WORKING: SENT,
         }
         states = {name: self._jobs.status(name) for name in names}
         reasons = {name: known[state] for name, state in states.items() if state in known}
-        return reasons if self.is_embedded else self._explained(reasons)
+        return self._explained(reasons)
 
     def targets(self) -> Sequence[Target]:
         """Ask an embedded project again: its app versions and its computers change while a program runs."""
         if self.is_embedded:
             with suppress(ProjectError):
-                self._facts = replace(self._facts, targets=read_facts(self._http).targets)
+                self._read_facts_again()
         return super().targets()
 
     def _status(self) -> Status:
         with suppress(ProjectError):  # the last one is better than none
-            self._last_status = project_status.parse(self._http.ask("GET", project_status.FILE).body)
+            reply = self._http.ask("GET", project_status.FILE, headers=_OWN_RELEASE)
+            self._last_status = project_status.parse(reply.body)
         return self._last_status
 
     def packaging_command(self) -> str:
@@ -432,8 +425,31 @@ class RemoteBackend(DescribedBackend):
             return super().packaging_command()
         try:
             return self._quick_rpc.packaging_command()
-        except (Unreachable, Rejected):  # servers of earlier versions lack the call
+        except Unreachable:
             return "pymw-package"
+
+    def releases(self) -> ProjectReleases:
+        if time.monotonic() - self._facts_time >= _FRESH:
+            self._read_facts_again()
+        return super().releases()
+
+    def server_remedy(self) -> str:
+        if not self.is_embedded:
+            return super().server_remedy()
+        return "stop the server, and start it again with `pymw project serve DIRECTORY`"
+
+    def app_version_remedy(self, folders: Sequence[str]) -> str:
+        if not self.is_embedded:
+            return super().app_version_remedy(folders)
+        try:
+            return self._quick_rpc.app_version_remedy(folders)
+        except Unreachable:
+            return "`pymw project status DIRECTORY` on its server prints the command that builds new ones"
+
+    def _read_facts_again(self) -> None:
+        """Learn of an upgrade of the project, and of its new app versions. Raises ProjectError."""
+        self._facts = read_facts(self._http)
+        self._facts_time = time.monotonic()
 
     def lost(self, names: Sequence[str]) -> set[str]:
         """Return the jobs that earlier answers of the project have shown to be missing."""
@@ -599,7 +615,7 @@ def is_embedded(facts: Facts) -> bool:
 
 def read_facts(http: HttpClient) -> Facts:
     """Return a project's features, which are public. Raises ProjectError."""
-    reply = http.ask("GET", "pymw.json")
+    reply = http.ask("GET", "pymw.json", headers=_OWN_RELEASE)
     if reply.status == 404 and http.ask("GET", "get_project_config.php").status == 404:
         raise ProjectError(
             f"{http.url} is not a project's URL: use the whole URL with which volunteers attach, which "

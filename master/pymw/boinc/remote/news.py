@@ -23,7 +23,7 @@ from pymw.boinc.protocol.markup import Fields
 from pymw.boinc.remote import replies
 from pymw.boinc.remote.http import ReplyTooLarge
 from pymw.boinc.remote.job_states import DONE, ERROR, JobStates
-from pymw.boinc.remote.replies import LARGEST_ID, Rejected
+from pymw.boinc.remote.replies import LARGEST_ID
 from pymw.boinc.remote.rpc import Rpc
 from pymw.tasks import log_facts
 
@@ -36,7 +36,7 @@ class News:
     """The ends of one program's jobs. One thread may wait for them, while others submit.
 
     Attributes:
-        is_offered: Whether the project may know the call.
+        is_offered: Whether the project has the call: a stock server lacks it.
         free_bytes: The room on its disk, as of its last answer; None if it has not said.
     """
 
@@ -109,9 +109,6 @@ class News:
     def _ask(self, programs: list[str], seconds: float) -> dict[str, Fields] | None:
         try:
             content = self._rpc.wait_for_jobs(programs, self._sequence or 0, seconds)
-        except Rejected:  # by a server of an earlier version
-            self.is_offered = False
-            return None
         except (Unreachable, ReplyTooLarge) as error:
             log.info("cannot wait for jobs now: %s", error)
             return None

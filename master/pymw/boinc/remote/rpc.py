@@ -183,8 +183,7 @@ class Rpc:
     def messages(self, batch: str, last: int) -> tuple[int, list[tuple[str, TaskMessages]]]:
         """Return new messages of running tasks in a program's batch after a given one, with the jobs' names.
 
-        The first value is the number for the next call. Only projects whose pymw.json says so support this
-        call.
+        The first value is the number for the next call. Only embedded projects support this call.
         """
         arguments = element("batch_name", batch), element("last_message", last)
         content = self._query("query_messages", *arguments)
@@ -236,8 +235,7 @@ class Rpc:
         for fields in replies.elements_named(content, "reason"):
             sentence = in_a_line(html.unescape(fields.text("text", _LONGEST_REASON)))
             is_fixable = fields.integer("can_be_mended") == 1
-            # Servers of earlier versions don't say whether a computer that has a job also runs it.
-            is_running = fields.integer("is_running") == 1 if "is_running" in fields else None
+            is_running = fields.integer("is_running") == 1
             reason = Reason(fields.name("kind"), sentence, is_fixable, is_running=is_running)
             reasons[fields.name("job_name")] = reason
         return reasons
@@ -246,6 +244,11 @@ class Rpc:
         """Return the command that builds the next app versions. Only embedded projects support this call."""
         command = Fields(self._query("query_packaging")).text("command", _LONGEST_REASON)
         return in_a_line(html.unescape(command))
+
+    def app_version_remedy(self, folders: Sequence[str]) -> str:
+        """Ask an embedded project what Backend.app_version_remedy returns."""
+        content = self._query("query_packaging", *(element("app_version", folder) for folder in folders))
+        return in_a_line(html.unescape(Fields(content).text("remedy", _LONGEST_REASON)))
 
     def end_comparison(self, result: str, agrees_with: str) -> None:
         """Report the earlier result that one agrees with; "" for none. Both are names."""

@@ -103,14 +103,14 @@ class BOINCInterface(Interface):
             InterfaceError, ProjectError, KeyFileError: the project cannot be used.
         """
         self._backend: Backend = backends.open_backend(project_home, custom_app_dir, account)
+        arguments = " ".join(custom_args)
         try:
             task_key = signing_key.load_key(self._backend, user_path(key) if key else None)
+            self._jobs = JobMaker(self._backend, task_key, arguments, self.preparation, str(project_home))
         except BaseException:
             self._backend.close()
             raise
         self._batch = f"pymw_{uuid.uuid4().hex[:12]}"
-        arguments = " ".join(custom_args)
-        self._jobs = JobMaker(self._backend, task_key, arguments, self.preparation, str(project_home))
         self._held = HeldTasks(self._start_held)
         self._table = self.job_table
         self._submitter = Submitter(self, self._backend, self._jobs, self._held, self._live, self._note_name)
@@ -241,7 +241,10 @@ class BOINCInterface(Interface):
         return Dependence(self._table.count_unconfirmed(), reasons, self._submitter.platforms)
 
     def check(self, task: Task) -> None:
-        """Raise InterfaceError if the task can never get its packages."""
+        """Raise InterfaceError if the task can never get its packages, or the project is too old for it."""
+        # An error would end the program, which could then not collect what its run has queued.
+        if not self._left_jobs:
+            self._jobs.require_releases(task.options)
         if task.bundle is not None:
             self._jobs.environments.check(task.bundle, task.options)
 
@@ -251,7 +254,7 @@ class BOINCInterface(Interface):
     def room_for_outputs(self, options: Options) -> int:
         """Return the option disk; 0 if results must agree, which files with a time in them would prevent."""
         demand = self._jobs.demand
-        return (options.disk or demand.disk) if demand.min_quorum == 1 and self._backend.sends_files() else 0
+        return (options.disk or demand.disk) if demand.min_quorum == 1 else 0
 
     def plan(self, bundle: CodeBundle, options: Options) -> Plan:
         with self._submitter.making:
@@ -298,7 +301,7 @@ class BOINCInterface(Interface):
         return self._jobs.demand.target_nresults > 1
 
     def patience(self, options: Options) -> float | None:
-        """Return the time limit plus three deadlines: workers of older app versions ignore the limit."""
+        """Return the time limit plus three deadlines, in case no worker reports that it has passed."""
         deadline = options.deadline or self._jobs.demand.delay_bound
         return options.timeout and options.timeout + _DEADLINES * deadline
 
@@ -559,7 +562,9 @@ class BOINCInterface(Interface):
                     next_status = time.monotonic() + _STATUS_SECONDS * max(1, open_jobs / _MAX_JOBS)
             except PyMWError as error:
                 if not self._backend.may_recover(error):
-                    self._fail(error)
+                    # An older server may lack a call, and its own words would not name the cure.
+                    too_old = self._jobs.releases.of_server()
+                    self._fail(InterfaceError(f"{too_old.text} ({error})") if too_old else error)
                     return
                 self._closing.wait(_POLL_SECONDS)
             except Exception as cause:  # otherwise the program would wait forever

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import dataclasses
-import logging
 import tempfile
 import threading
 from collections.abc import Callable, Collection, Sequence
@@ -16,7 +15,7 @@ from pymw_packager.layers.targets import Target
 from pymw_packager.private_keys import TaskKey
 from pymw_packager.temporary_folder import work_folder
 from pymw_packager.warn_once import WarnOnce
-from pymw_worker.formats import arguments, manifest
+from pymw_worker.formats import arguments
 from pymw_worker.formats.arguments import Live
 from pymw_worker.formats.bundle import SOURCE
 
@@ -27,7 +26,7 @@ from pymw.boinc.protocol.backend import COPIES, Backend, Job, data_name
 from pymw.boinc.protocol.job_defaults import Demand
 from pymw.boinc.protocol.job_names import batch_of
 from pymw.boinc.protocol.jobs import LOWEST_PRIORITY, VERSION, Input
-from pymw.boinc.protocol.waiting_reasons import Reason
+from pymw.boinc.protocol.waiting_reasons import BUILDING, Reason
 from pymw.errors import InterfaceError, PyMWError, UntrustedResult, VersionMismatch
 from pymw.files import parcels, publishing
 from pymw.files.spool import StreamedContainer
@@ -36,6 +35,7 @@ from pymw.interfaces.base import Task
 from pymw.interfaces.boinc import shared_disk
 from pymw.interfaces.boinc.blobs import StagedBlobs, StagedFile
 from pymw.interfaces.boinc.platform_limits import PlatformLimits
+from pymw.interfaces.boinc.release_check import ReleaseCheck
 from pymw.interfaces.boinc.staged_files import MOST_IDLE, StagedFiles
 from pymw.interfaces.kept_processes import may_keep_process
 from pymw.interfaces.packing.job import PackedJob, calls_of
@@ -56,7 +56,6 @@ from pymw.tasks.options import Options
 _LAST = 20  # tasks that dominate the mean
 _HEAD_START = 1e-6  # of priority: before equal tasks, but not before more urgent ones
 
-log = logging.getLogger("pymw")
 _MOST_SPARE = 250_000_000  # bytes of values that a job with several calls may have beyond max_result
 _OVERHEAD = 1 << 20  # bytes of a result file besides its value
 # BOINC's own priority applies to the whole project, so it would take turns from other applications.
@@ -64,7 +63,7 @@ _IGNORED_PRIORITY = (
     "a stock BOINC server ignores priority=, and starts its tasks in its own order: submit urgent "
     "tasks first, or use an embedded project"
 )
-_OR_EMBEDDED = "or serve an embedded project with a newer PyMW"
+_OR_EMBEDDED = "or use an embedded project"
 
 
 class Refusals:
@@ -80,7 +79,6 @@ class Refusals:
         bundle: CodeBundle,
         agreement: Agreement,
         min_quorum: int,
-        outputs: Sequence[str] = (),
         runtime: str = "",
         brings_python: bool = False,
     ) -> PyMWError | None:
@@ -88,15 +86,9 @@ class Refusals:
 
         Args:
             min_quorum: Results that must agree.
-            outputs: Patterns of its output files.
             runtime: Where it runs.
             brings_python: Whether its Python is a layer.
         """
-        if outputs and not self._backend.sends_files():
-            return InterfaceError(
-                "the project's app versions or its server are too old for the option outputs: build new ones "
-                "with pymw-package, or run pymw_setup --upgrade on a stock server"
-            )
         refusal = self._of_runtime(runtime)
         if refusal is None and not brings_python:
             refusal = runtime_limits.refusal(bundle) if runtime else self._of_python(bundle)
@@ -121,19 +113,13 @@ class Refusals:
         kinds, memory = self._backend.cards()
         if options.gpu in kinds and (memory is None or (options.gpu_memory or 0) <= memory):
             return None
-        if self._backend.is_embedded:
-            return InterfaceError(
-                "the project's server or its app versions are too old for the option gpu: restart it with a "
-                "newer PyMW, and build new versions with pymw-package"
-            )
         least = f" --gpu-memory {options.gpu_memory}" if options.gpu_memory else ""
         remedy = self._upgrade(f"--gpu {options.gpu}{least}")
         return InterfaceError(f"the project does not offer such a GPU: {remedy}")
 
     def _upgrade(self, options: str) -> str:
         """Return the advice to upgrade a stock project with these options. It keeps the trusted keys."""
-        command = "pymw_setup --upgrade" if self._backend.is_embedded else self._backend.packaging_command()
-        return f"run {command} {options} --restart on its server"
+        return f"run {self._backend.packaging_command()} {options} --restart on its server"
 
     def _of_runtime(self, runtime: str) -> PyMWError | None:
         if self._backend.offers_runtime(runtime):
@@ -238,6 +224,7 @@ class JobMaker:
         environments: the layers of its tasks.
         run_times: those of finished tasks.
         blobs: the files with the large data of its jobs.
+        releases: compares the project's releases with the program's.
         announcer: tells the user what volunteers can read.
         key: signs the files; None if the project accepts unsigned ones.
         is_transient: whether only this program can collect the jobs' values.
@@ -258,6 +245,7 @@ class JobMaker:
         self.run_times = RunTimes()
         self.blobs = StagedBlobs(backend)
         self.announcer = publishing.announcer_for(project)
+        self.releases = ReleaseCheck(backend)
         self.key = key
         self.is_transient = False
         self._backend = backend
@@ -276,6 +264,34 @@ class JobMaker:
         self._layers: dict[str, str] = {}  # their names in the project, by SHA-256
         self._parcels = StagedFiles[str](backend, str)  # those of shared parcels
 
+    def require_releases(self, options: Options) -> None:
+        """Raise InterfaceError if the project is too old for a task, and no build is going to cure that."""
+        if self._too_old(options) is None:  # as usual, so that `submit` does not wait for the network
+            return
+        self.releases.look_again()
+        reason = self._too_old(options)
+        if reason is not None and reason.kind != BUILDING:
+            raise InterfaceError(reason.text)
+
+    def _wait_for_upgrade(self, options: Options) -> environments.NotReadyError | None:
+        """Return why a task that the program has submitted must wait. A refusal would fail every call."""
+        self.releases.look_again()
+        reason = self._too_old(options)
+        return None if reason is None else environments.NotReadyError(reason.text)
+
+    def _too_old(self, options: Options) -> Reason | None:
+        """Return why the project is too old for a task; if only some platforms are, warn of them."""
+        if self.releases.is_current:
+            return None
+        try:
+            platforms = self._allowed_platforms(options)
+        except InterfaceError:  # the task is refused for that
+            return self.releases.of_server()
+        reason = self.releases.obstacle(options, platforms)
+        if reason is None:
+            self.releases.warn_of_excluded(options, platforms)
+        return reason
+
     def demand_of(self, task: Task, bundle: CodeBundle, longest: float) -> Demand | PyMWError:
         """Return a task's requirements, or the reason why the project cannot run it.
 
@@ -283,8 +299,10 @@ class JobMaker:
         """
         options = task.options
         agreement = options.agreement or self.agreement
-        quorum, outputs = self.demand.min_quorum, options.listed_outputs
+        quorum = self.demand.min_quorum
         self._refusals.warn_of_priority(options.priority)
+        if too_old := self._wait_for_upgrade(options):
+            return too_old
         if no_card := self._refusals.of_card(options):
             return no_card
         if options.place and (no_disk := shared_disk.refusal(self._backend, self.demand.target_nresults)):
@@ -294,11 +312,11 @@ class JobMaker:
             plan = self.environments.plan(bundle, options)
         except environments.NotReadyError as error:
             # Waiting is pointless if the task is refused anyway.
-            return self._refusals.of(bundle, agreement, quorum, outputs, options.runtime, True) or error
+            return self._refusals.of(bundle, agreement, quorum, options.runtime, True) or error
         except InterfaceError as error:
             return error
         if refusal := self._refusals.of(
-            bundle, agreement, quorum, outputs, options.runtime, plan.brings_python or bool(options.place)
+            bundle, agreement, quorum, options.runtime, plan.brings_python or bool(options.place)
         ):
             return refusal
         seconds = options.seconds or self.demand.seconds
@@ -432,9 +450,18 @@ class JobMaker:
     def attended_platforms(self, options: Options) -> set[str]:
         """Return the platforms with computers to which such a task can be restricted. Raises PyMWError."""
         selectable = self._backend.platform_offer(bool(options.gpu)).selectable
-        return set(self._backend.attended_platforms()).intersection(selectable)
+        attended = set(self._backend.attended_platforms()).intersection(selectable)
+        return attended - self.releases.excluded_platforms(options)
 
     def _platforms_of(self, options: Options) -> tuple[str, ...]:
+        """Return the only platforms that a job may go to; none if it may go to all. Raises InterfaceError."""
+        allowed = self._allowed_platforms(options)
+        if not allowed or self._backend.is_embedded:  # there a platform gets the job once it is upgraded
+            return allowed
+        excluded = self.releases.excluded_platforms(options)
+        return tuple(platform for platform in allowed if platform not in excluded) or allowed
+
+    def _allowed_platforms(self, options: Options) -> tuple[str, ...]:
         return self._limits.of(options, options.memory or self.demand.memory)
 
     def _may_keep_process(self, task: Task, demand: Demand) -> bool:
@@ -465,12 +492,18 @@ class JobMaker:
         return min(rounded(seconds), latest) if seconds else None
 
     def _targets(self) -> Sequence[Target] | Reason:
-        """Return the app versions of the project's computers; or why an embedded project has none yet."""
-        # A server of PyMW 1.0 describes no targets either, but it names the Pythons of its app versions.
-        may_be_empty = self._backend.is_embedded and not self._backend.pythons()
-        targets = self._backend.targets()
-        if targets or not may_be_empty:
+        """Return the app versions that the project's computers get for new jobs; or why there are none."""
+        self.releases.look_again()
+        if too_old := self.releases.obstacle(Options(), ()):
+            return too_old
+        excluded = self.releases.excluded_platforms(Options())
+        described = self._backend.targets()
+        if targets := [target for target in described if target.platform not in excluded]:
             return targets
+        if described:
+            return Reason("version", "the app versions of the project's computers are too old", True)
+        if not self._backend.is_embedded:
+            return ()
         return self._backend.obstacle() or Reason("version", "the project has no app version yet", True)
 
     def _stage_layers(self, plan: Plan, batch: str) -> None:
@@ -485,11 +518,6 @@ class JobMaker:
         self._stage_layers(plan, batch)
         with _temporary_space():
             packed = public.streamed(compress=True)
-        if len(packed.head) > manifest.MAX_HEAD:
-            log.warning(
-                "%s has more files than app versions from an older pymw-package can read: build a new one",
-                bundle.entry,
-            )
         if self.key is not None:
             packed.head = task_keys.sign_head(packed.head, packed.kind, self.key)
         if public.spooled_size:

@@ -58,12 +58,10 @@ class PlatformLimits:
             raise InterfaceError(f"{need}, and the project has no app version for that: {remedy}")
         if options.platforms:
             raise InterfaceError(f"the project cannot keep tasks to platforms=: {self._remedy()}")
-        # Earlier releases have run such tasks there, and a computer that is too narrow fails them loudly.
+        # The task may still run: a computer that is too narrow fails it loudly.
         self._warnings.warn(f"{_too_much(memory)}, but the project may send it to one: {self._remedy()}")
 
     def _remedy(self) -> str:
-        if self._backend.is_embedded:
-            return "serve it with a newer PyMW"
         return f"run `{self._backend.packaging_command()} --restart` on its server"
 
 

@@ -27,11 +27,6 @@ def refusal(backend: Backend, replicas: int) -> InterfaceError | None:
             "shared_disk=True cannot be used with a quorum, because several computers would write the same "
             "files: set min_quorum and target_nresults to 1"
         )
-    if not backend.shares_disks():
-        return InterfaceError(
-            "the project's server or its app versions are too old for shared_disk=True: restart it with a "
-            "newer PyMW, and build new versions with pymw-package"
-        )
     return None
 
 

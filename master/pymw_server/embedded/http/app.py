@@ -35,7 +35,6 @@ from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.on_demand import Awaited, nothing_awaited
 from pymw_server.embedded.records import (
     accounts,
-    app_versions,
     builds,
     damaged_inputs,
     database,
@@ -88,17 +87,13 @@ class Application:
         self._files = FileServer(layout, settings)
         self._uploads, disk = self._files.uploads, self._files.disk
         public = signing_key.public(self._files.reader, layout).text()
-        can_tidy = partial(app_versions.can_tidy, layout)
-        can_download = partial(app_versions.can_download, layout)
         self._scheduler = Scheduler(
             settings,
             public,
             self._files.secret,
             self._uploads.forget,
             browsers,
-            can_tidy,
             awaited,
-            can_download,
         )
         self._bell = ServerBell(layout, self._look_for_news)
         news = News(self._bell.ring)

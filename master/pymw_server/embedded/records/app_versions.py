@@ -5,8 +5,7 @@ from __future__ import annotations
 import functools
 import sqlite3
 import time
-import zipfile
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -14,14 +13,15 @@ from pymw.boinc.protocol.jobs import Workunit
 from pymw.boinc.protocol.project_facts import Pythons
 from pymw.errors import ProjectConflict, ProjectError
 from pymw.system import files
-from pymw_packager import hashing, launcher_config, names, task_keys, version_xml
+from pymw_packager import hashing, launcher_config, names, releases, task_keys, version_xml
 from pymw_packager.errors import PackagerError
 from pymw_packager.layers import targets as described
+from pymw_packager.releases import UNNAMED, Release
 from pymw_platforms import BROWSER, PlatformError, this_host
-from pymw_worker.gpu.cards import TITLES
 
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.records.schema import DAY
+from pymw_server.embedded.scheduling import homogeneous
 from pymw_server.protocol import code_signing
 from pymw_server.protocol.code_signing import PrivateKey, PublicKey
 
@@ -30,6 +30,7 @@ KNOWN_SECONDS = 30 * 86_400.0  # for which a computer counts as one of the proje
 _PLATFORMS = """
 SELECT DISTINCT CASE platforms WHEN '' THEN platform ELSE platforms END AS names FROM host
 WHERE last_rpc > ?1 OR last_rpc < -max(0, ?1) LIMIT 100"""
+_NEWEST = "SELECT id, version_num FROM app_version WHERE platform = ? ORDER BY version_num DESC LIMIT 1"
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,6 +53,17 @@ class AppVersion:
     api_version: str
     files: tuple[AppFile, ...]
     runtime: str = ""
+    release: Release = releases.CURRENT
+
+    @property
+    def can_stay(self) -> bool:
+        """Whether its workers get guests. Those before 2.0 only finish what they have."""
+        return self.release != UNNAMED
+
+    @property
+    def can_download(self) -> bool:
+        """Whether its workers download their guests' large inputs. In a browser, the page stays instead."""
+        return self.platform != BROWSER
 
     @property
     def folder_name(self) -> str:
@@ -122,7 +134,6 @@ def prepare(layout: Layout, folder: Path) -> NewVersion:
     if verdict.faults:
         raise ProjectError(f"{folder} is not a good app version: {verdict.faults[0].rstrip('.')}")
     files = tuple(_copy(layout, folder / name) for name in version.files)
-    # The stored platform includes the runtime (PLATFORM__wasi), so that older servers never hand it out.
     return NewVersion(folder.name, version_num, version.api_version, files)
 
 
@@ -156,6 +167,7 @@ def record(db: sqlite3.Connection, version: NewVersion, signer: Signer, now: flo
                 "build with a higher --app-version"
             )
         return False
+    previous = db.execute(_NEWEST, (version.platform,)).fetchone()
     identity = db.execute(
         "INSERT INTO app_version (platform, version_num, api_version, created) VALUES (?, ?, ?, ?)",
         (version.platform, version.version_num, version.api_version, now),
@@ -164,6 +176,8 @@ def record(db: sqlite3.Connection, version: NewVersion, signer: Signer, now: flo
         nbytes, _, sha256 = file.hashes
         values = (identity, position, file.source.name, nbytes, sha256, signer.signature(file))
         db.execute("INSERT INTO app_file VALUES (?, ?, ?, ?, ?, ?)", values)
+    if identity is not None and previous is not None and previous["version_num"] < version.version_num:
+        homogeneous.follow_upgrade(db, previous["id"], identity)
     db.execute("UPDATE host SET errors = 0 WHERE errors > 0")  # the earlier one may have caused them
     return True
 
@@ -183,34 +197,38 @@ def all_versions(db: sqlite3.Connection) -> list[AppVersion]:
             row["api_version"],
             tuple(files.get(row["id"], ())),
             names.runtime_of(row["platform"]),
+            names.release_of(file.name for file in files.get(row["id"], ())),
         )
         for row in rows
     ]
 
 
-def choose(versions: Sequence[AppVersion], platforms: Sequence[str]) -> dict[str, AppVersion]:
-    """Return the newest version for the first platform that has one, for each runtime that has any."""
-    chosen: dict[str, AppVersion] = {}
-    for platform in platforms:
-        for version in versions:
-            if version.platform == platform and version.runtime not in chosen:
-                chosen[version.runtime] = version
-    return chosen
+def for_computer(versions: Sequence[AppVersion], platforms: Sequence[str]) -> list[AppVersion]:
+    """Return the newest versions for a computer's platforms, in the order in which it prefers them."""
+    current = newest(versions)
+    return [version for platform in platforms for version in current if version.platform == platform]
 
 
-def for_workunit(chosen: Mapping[str, AppVersion], workunit: Workunit) -> AppVersion | None:
+def choose(own: Sequence[AppVersion], runtime: str = "", release: Release = UNNAMED) -> AppVersion | None:
+    """Return the first of a computer's app versions that has this runtime, and at least this release."""
+    return next((each for each in own if each.runtime == runtime and each.release >= release), None)
+
+
+def for_workunit(own: Sequence[AppVersion], workunit: Workunit) -> AppVersion | None:
     """Return which of a computer's app versions runs a workunit; None if none can."""
-    version = chosen.get(workunit.runtime)
+    if workunit.release > releases.CURRENT:  # the server was replaced by an older one
+        return None
+    version = choose(own, workunit.runtime, workunit.release)
     return version if version and version.platform in (workunit.platforms or [version.platform]) else None
 
 
-def pythons(layout: Layout, versions: Sequence[AppVersion]) -> list[Pythons]:
-    """Return the Pythons that run tasks in each platform's newest version.
+def pythons(layout: Layout, versions: Sequence[AppVersion], release: Release) -> list[Pythons]:
+    """Return the Pythons that run a release's jobs in each platform's newest version.
 
     Empty if a configuration is unreadable: what volunteers can run is then unknown.
     """
     available = set[Pythons]()
-    for version in newest([version for version in versions if not version.runtime]):
+    for version in _able(versions, release):
         launcher = version.files[0].name
         try:
             available.add(_pythons(layout.download(launcher), layout.download(names.config_name(launcher))))
@@ -224,58 +242,43 @@ def computers(db: sqlite3.Connection, now: float, seconds: float = KNOWN_SECONDS
     return [row["names"].split() for row in db.execute(_PLATFORMS, (now - seconds,))]
 
 
-def attended(db: sqlite3.Connection, now: float) -> tuple[str, ...]:
-    """Return the platforms of the app versions with a Python that the computers of the last day get."""
-    versions = [version for version in all_versions(db) if not version.runtime]
-    chosen = [choose(versions, names) for names in computers(db, now, DAY)]
-    return tuple(sorted({version.platform for each in chosen for version in each.values()}))
+def attended(db: sqlite3.Connection, now: float, release: Release) -> tuple[str, ...]:
+    """Return the platforms of the Pythons that the computers of the last day get for a release's jobs."""
+    chosen = _with_python(all_versions(db), computers(db, now, DAY), release)
+    return tuple(sorted({version.platform for version in chosen}))
 
 
-def targets(db: sqlite3.Connection, layout: Layout) -> tuple[described.Target, ...]:
-    """Describe the app versions that the project's computers get.
+def _with_python(
+    versions: Sequence[AppVersion], kinds: Iterable[Sequence[str]], release: Release
+) -> list[AppVersion]:
+    """Return the app versions with a Python that these kinds of computers get for a release's jobs."""
+    chosen = (choose(for_computer(versions, platforms), "", release) for platforms in kinds)
+    return [version for version in chosen if version is not None]
+
+
+def _able(versions: Sequence[AppVersion], release: Release) -> list[AppVersion]:
+    """Return each platform's newest version with a Python, unless it is older than a release."""
+    return [each for each in newest(versions) if not each.runtime and each.release >= release]
+
+
+def targets(db: sqlite3.Connection, layout: Layout, release: Release) -> tuple[described.Target, ...]:
+    """Describe the app versions that the project's computers get for a release's jobs.
 
     While no computer gets any, that is the one for this computer; all, if there is none for it either.
     """
-    versions = [version for version in all_versions(db) if not version.runtime]
-    used = [version for names in computers(db, time.time()) for version in choose(versions, names).values()]
+    versions = all_versions(db)
+    used = _with_python(versions, computers(db, time.time()), release)
     if not used and (host := this_host()):
-        used = list(choose(versions, [host.name, *host.also_runs]).values())
+        used = _with_python(versions, [[host.name, *host.also_runs]], release)
     paths = {
         each.platform: [layout.download(file.name) for file in each.files]
-        for each in used or newest(versions)
+        for each in used or _able(versions, release)
     }
     return tuple(described.read(platform, *paths[platform]) for platform in sorted(paths))
 
 
-def send_files(layout: Layout, versions: Sequence[AppVersion]) -> bool:
-    """Return whether any platform's newest version supports output files; True without versions."""
-    return _any_has(layout, versions, "outputs.")
-
-
-def gpus(layout: Layout, versions: Sequence[AppVersion]) -> tuple[str, ...]:
-    """Return the values of the option gpu that the newest versions support, in the same way."""
-    return ("", *TITLES) if _any_has(layout, versions, "gpu/") else ("",)
-
-
-def share_disks(layout: Layout, versions: Sequence[AppVersion]) -> bool:
-    """Return whether they support the option shared_disk, in the same way."""
-    return _any_has(layout, versions, "supervisor/shared_disk.")
-
-
-def can_tidy(layout: Layout, version: AppVersion) -> bool:
-    """Return whether an app version's worker can remove unused layers without running a task."""
-    return _any_has(layout, [version], "supervisor/tidying.")
-
-
-def can_download(layout: Layout, version: AppVersion) -> bool:
-    """Return whether an app version's worker downloads its guests' large inputs."""
-    if version.platform == BROWSER:  # there the page stays, and not the worker
-        return False
-    return _any_has(layout, [version], "stay/downloads.")
-
-
 def outdated(layout: Layout, versions: Sequence[AppVersion]) -> list[AppVersion]:
-    """Return the versions that volunteers get now, and whose worker or launcher is not this PyMW's."""
+    """Return the versions that volunteers get now, and whose worker or launcher this PyMW would correct."""
     return [version for version in newest(versions) if _is_outdated(layout, version)]
 
 
@@ -284,12 +287,6 @@ def _is_outdated(layout: Layout, version: AppVersion) -> bool:
     from pymw_packager.outdated import is_outdated  # noqa: PLC0415  most programs never ask
 
     return is_outdated(version.platform, [layout.download(file.name) for file in version.files])
-
-
-def _any_has(layout: Layout, versions: Sequence[AppVersion], module: str) -> bool:
-    files = [file.name for version in newest(versions) for file in version.files]
-    archives = [name for name in files if name.startswith("pymw_worker") and name.endswith(".zip")]
-    return not archives or any(_has(layout.download(name), module) for name in archives)
 
 
 def distrusting(layout: Layout, versions: Sequence[AppVersion], public: bytes) -> list[AppVersion]:
@@ -315,15 +312,6 @@ def newest(versions: Sequence[AppVersion]) -> list[AppVersion]:
     for version in versions:
         newest.setdefault((version.platform, version.runtime), version)
     return list(newest.values())
-
-
-@functools.lru_cache(maxsize=100)
-def _has(archive: Path, module: str) -> bool:
-    try:
-        with zipfile.ZipFile(archive) as worker:
-            return any(name.startswith(f"pymw_worker/{module}") for name in worker.namelist())
-    except (OSError, zipfile.BadZipFile):
-        return False
 
 
 @functools.lru_cache(maxsize=100)

@@ -17,11 +17,12 @@ from pymw.system import files, full_disks
 from pymw.system.claims import ClaimedConnection
 from pymw.system.files import PRIVATE
 from pymw.terminal import typed
+from pymw_packager import releases
 
 from pymw_server.embedded import spare_files
 from pymw_server.embedded.claims import claim_project
 from pymw_server.embedded.layout import Layout
-from pymw_server.embedded.records import migration, schema, triggers
+from pymw_server.embedded.records import earlier_releases, migration, schema, triggers
 from pymw_server.embedded.records.schema import APPLICATION, SCHEMA
 
 BUSY_SECONDS = 30.0  # for another program's transaction
@@ -47,12 +48,25 @@ def create(path: Path) -> None:
     with closing(_open(path)) as connection:
         enable_shrinking(connection)
         connection.executescript(f"BEGIN IMMEDIATE; {schema.TABLES} {triggers.TRIGGERS} COMMIT;")
+        note_release(connection)
+
+
+def note_release(db: sqlite3.Connection) -> None:
+    """Record that this PyMW serves the project, so that programs can compare it with theirs."""
+    db.execute("INSERT OR REPLACE INTO server (rowid, release) VALUES (1, ?)", (str(releases.CURRENT),))
+
+
+def release_of(db: sqlite3.Connection) -> releases.Release:
+    """Return the release of the project's server; UNNAMED if `serve` must still upgrade the database."""
+    has_table = schema_of(db) == SCHEMA and earlier_releases.has_releases(db)
+    row = db.execute("SELECT release FROM server").fetchone() if has_table else None
+    return releases.parse(row[0]) if row else releases.UNNAMED
 
 
 def enable_shrinking(db: sqlite3.Connection) -> None:
     """Let the file return the space of deleted rows, since parts may take gigabytes. Raises sqlite3.Error.
 
-    This rewrites a database that lacks the setting, in one transaction. Earlier releases can still use it.
+    This rewrites a database that lacks the setting, in one transaction.
     """
     if not db.execute("PRAGMA auto_vacuum").fetchone()[0]:
         db.execute("PRAGMA temp_store = FILE")  # the copy may be larger than the memory
@@ -83,7 +97,7 @@ def connect(path: Path, *, accept_earlier: bool = False) -> sqlite3.Connection:
         connection = _open(path)
         try:
             _check(connection, path)
-            if schema_of(connection) < SCHEMA and not accept_earlier:
+            if release_of(connection) == releases.UNNAMED and not accept_earlier:
                 raise ProjectError(needs_upgrade(Layout(path.parent)))
         except BaseException:
             connection.close()
@@ -106,7 +120,7 @@ def connect_to_read(path: Path) -> sqlite3.Connection:
     """
     with ExitStack() as stack, error_context("read", path):
         connection = stack.enter_context(closing(connect(path, accept_earlier=True)))
-        if schema_of(connection) < SCHEMA:
+        if release_of(connection) == releases.UNNAMED:
             connection = _migrated(connection, layout_of(connection))
         else:
             stack.pop_all()

@@ -57,6 +57,8 @@ _COMPUTED = {
         INSERT INTO program (name)
         SELECT program FROM function_tally GROUP BY program ORDER BY min(created)""",
 }
+# A server of PyMW 1.3 has kept its stays only in memory. Their guests become lost tasks of their clients.
+_WITHOUT_CARRIER = f"UPDATE result SET stay = '' WHERE {IN_PROGRESS} AND stay NOT IN (SELECT name FROM stay)"
 # Earlier releases have no such counts, or have counted an exception as a success.
 _RECOUNTS = (
     "DELETE FROM tally",
@@ -90,6 +92,7 @@ def copy(earlier: sqlite3.Connection, new: sqlite3.Connection) -> None:
         for (table, column), statement in _COMPUTED.items():
             if column not in columns.get(table, ()):
                 new.execute(statement)
+        new.execute(_WITHOUT_CARRIER)
         for statement in _RECOUNTS:
             new.execute(statement)
     new.executescript(triggers.TRIGGERS)

@@ -75,7 +75,7 @@ def begin_attempt(db: sqlite3.Connection, result: int, workunit: Workunit) -> Wo
 
 
 def from_call(workunit: Workunit, first_call: int) -> Workunit:
-    """Return a workunit that begins at this position, if it can. An older worker makes all calls even so."""
+    """Return a workunit that begins at this position, if it can."""
     if not workunit.in_parts:
         return workunit
     # It names a file that the job has anyway, so that nothing is downloaded.

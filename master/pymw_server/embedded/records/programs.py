@@ -37,7 +37,7 @@ SELECT program FROM result INDEXED BY result_deadline WHERE state = {State.IN_PR
 LIMIT {_MOST_RESULTS}"""
 _HIGHER = f"SELECT 1 {_UNSENT} AND program = :program AND retry IN (0, 1) AND priority > :priority LIMIT 1"
 _END_OF_QUEUE = f"""
-SELECT job FROM workunit WHERE id = (
+SELECT job, release FROM workunit WHERE id = (
     SELECT workunit {_UNSENT} AND program = :program ORDER BY {{order}} LIMIT 1)"""
 _ORDERS = ("retry, priority DESC, id", "retry DESC, priority, id DESC")
 _BEGIN_LEASE = "UPDATE program SET lease = ? WHERE name = (SELECT program FROM result WHERE workunit = ?)"
@@ -91,13 +91,15 @@ def is_contested(db: sqlite3.Connection, held: Collection[str], now: float) -> b
     return len(names) > 1 or rivals[0].overtaking > 0
 
 
-def with_work(db: sqlite3.Connection, queue: str, now: float, fits: Callable[[str], bool]) -> list[str]:
+def with_work(
+    db: sqlite3.Connection, queue: str, now: float, fits: Callable[[sqlite3.Row], bool]
+) -> list[str]:
     """Return the names of the programs that compute, or that wait and take turns.
 
     An abandoned program does not take turns, nor does one whose jobs fit no computer.
 
     Args:
-        fits: Returns whether a computer can take a workunit, given its column `job`.
+        fits: Returns whether a computer can take a workunit, given its columns `job` and `release`.
     """
     computing = [row["program"] for row in db.execute(_COMPUTING)]
     unsent = [each.name for each in waiting(db, queue, now) if not each.is_abandoned]
@@ -105,11 +107,10 @@ def with_work(db: sqlite3.Connection, queue: str, now: float, fits: Callable[[st
     return list(dict.fromkeys([*computing, *sendable]))
 
 
-def _first_and_last_job(db: sqlite3.Connection, queue: str, program: str) -> Iterator[str]:
+def _first_and_last_job(db: sqlite3.Connection, queue: str, program: str) -> Iterator[sqlite3.Row]:
     """Yield the jobs at both ends of a program's queue, which may be too long to read."""
     for order in _ORDERS:
-        for row in db.execute(_END_OF_QUEUE.format(order=order), {"queue": queue, "program": program}):
-            yield row["job"]
+        yield from db.execute(_END_OF_QUEUE.format(order=order), {"queue": queue, "program": program})
 
 
 def has_more_urgent(db: sqlite3.Connection, result: sqlite3.Row) -> bool:

@@ -4,12 +4,15 @@ Times are unix times, lengths of time are seconds, and sizes are bytes. A column
 has the id of one of its rows, except `batch`, `program` and `stay`, which have names.
 
 Any change to a table, an index or a trigger after a release needs a higher SCHEMA. `pymw project serve` then
-copies the rows of an earlier database into these tables (migration.py).
+copies the rows of an earlier database into these tables (migration.py). The only exceptions are the column
+`workunit.release` and the table `server`, and earlier_releases.py says why.
 """
 
 from __future__ import annotations
 
 from pymw.boinc.protocol.statuses import Outcome, State, Validity
+
+from pymw_server.embedded.records import earlier_releases
 
 SCHEMA = 5  # PRAGMA user_version
 APPLICATION = 0x70796D70  # "pymp": PRAGMA application_id of a project
@@ -525,4 +528,5 @@ CREATE TABLE notice (kind TEXT PRIMARY KEY, text TEXT NOT NULL, at REAL NOT NULL
 TABLES = f"""
 PRAGMA application_id = {APPLICATION};
 PRAGMA user_version = {SCHEMA};
-{_VOLUNTEERS}{_APP_VERSIONS}{_WORKUNITS}{_RESULTS}{_PROGRAMS}{_PAGES}"""
+{_VOLUNTEERS}{_APP_VERSIONS}{_WORKUNITS}{_RESULTS}{_PROGRAMS}{_PAGES}
+{";".join(earlier_releases.ADDITIONS)};"""

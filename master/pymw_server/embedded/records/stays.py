@@ -77,8 +77,7 @@ class Carrier:
         began, ended: Of its stay.
         heard: When its worker has last asked, or must ask again at the earliest.
         address: From which its worker asks.
-        is_lasting: Whether its worker keeps a guest when it has no contact. Browsers and workers of PyMW 1.3
-            don't.
+        is_lasting: Whether its worker keeps a guest when it has no contact. Browsers don't.
         guest: The id of the result that its worker has been given, and has neither delivered nor given back.
         was_interrupted: Whether its worker has signed off in the middle of a guest.
         memory: The bytes that the job which its worker holds may need.

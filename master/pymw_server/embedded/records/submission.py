@@ -19,8 +19,8 @@ from pymw_server.embedded.validation import transitions
 
 _INSERT = """
 INSERT INTO workunit (name, batch, content, job, created, target_nresults, min_quorum, max_error_results,
-    max_total_results, delay_bound, memory_bound, function, calls, network, priority)
-VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
+    max_total_results, delay_bound, memory_bound, function, calls, network, priority, release)
+VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
 ON CONFLICT (name) DO NOTHING"""
 _PORTION = "SELECT id FROM workunit WHERE batch = ? AND id > ? ORDER BY id LIMIT 200"
 _IN = "IN (SELECT value FROM json_each(?))"
@@ -50,7 +50,7 @@ def _submit(db: sqlite3.Connection, workunit: Workunit, staged: set[str], now: f
         *(workunit.name, workunit.batch, digest, workunit.text(), now),
         *(workunit.target_nresults, workunit.min_quorum, workunit.max_error_results),
         *(workunit.max_total_results, workunit.delay_bound, workunit.memory_bound),
-        *(workunit.function, workunit.calls, workunit.network, workunit.priority),
+        *(workunit.function, workunit.calls, workunit.network, workunit.priority, str(workunit.release)),
     )
     inserted = db.execute(_INSERT, row)
     if not inserted.rowcount:

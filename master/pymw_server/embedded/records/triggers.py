@@ -9,6 +9,7 @@ from __future__ import annotations
 from pymw.boinc.protocol.exit_statuses import ABORTED_BY_PROJECT, ABORTED_VIA_GUI
 from pymw.boinc.protocol.statuses import ErrorMask, Validity
 
+from pymw_server.embedded.records import earlier_releases
 from pymw_server.embedded.records.schema import (
     DAY,
     ENDED_RUNS,
@@ -227,4 +228,6 @@ WHEN NOT OLD.{OVER} AND OLD.held > 0 BEGIN{_add_time("OLD", {"discarded": "OLD.w
 END;
 """
 
-TRIGGERS = _WORKUNITS + _RESULTS + _CHARGES + _HOSTS + _TIME_ACCOUNT
+_RELEASES = "".join(f"{guard};" for guard in earlier_releases.GUARDS)
+
+TRIGGERS = _WORKUNITS + _RESULTS + _CHARGES + _HOSTS + _TIME_ACCOUNT + _RELEASES

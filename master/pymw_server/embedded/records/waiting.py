@@ -14,8 +14,9 @@ from pymw.boinc.protocol.job_names import label_of
 from pymw.boinc.protocol.statuses import Outcome, State, Validity
 from pymw.boinc.protocol.waiting_reasons import Census, Reason, Share
 from pymw.tasks import platform_names
-from pymw_packager import names
+from pymw_packager import names, releases
 from pymw_packager.plurals import counted
+from pymw_packager.releases import UNNAMED
 from pymw_worker.stay.messages import SILENCE
 
 from pymw_server.embedded import signing_key
@@ -39,7 +40,6 @@ from pymw_server.embedded.records import (
     undelivered,
 )
 from pymw_server.embedded.records.functions import FunctionSummary
-from pymw_server.embedded.records.schema import SCHEMA
 from pymw_server.embedded.scheduling import pauses, workload
 from pymw_server.embedded.scheduling.forecast import Function, Predictor, Serving
 from pymw_server.embedded.settings import Settings
@@ -51,7 +51,8 @@ from pymw_server.protocol.waiting_causes import DAY, Holder, JobFacts, Shortfall
 
 _ERRORS = (Outcome.CLIENT_ERROR, Outcome.VALIDATE_ERROR)
 
-_WORKUNIT = "SELECT id, min_quorum, delay_bound, job, calls, delivered, created FROM workunit WHERE name = ?"
+_WORKUNIT = """
+SELECT id, min_quorum, delay_bound, job, release, calls, delivered, created FROM workunit WHERE name = ?"""
 _RESULTS = f"""
 SELECT result.*, host.last_rpc, host.period, host.paused_since, host.allocation_end,
     {load_pauses.IS_PAUSING} AS is_pausing,
@@ -148,7 +149,7 @@ def warnings(db: sqlite3.Connection, settings: Settings, now: float) -> list[str
     killers = [waiting_causes.of_killer(computer) for computer in streaks.killers(db, now)]
     texts = [*failed, *killers] if layout.is_served() else killers
     sentences = [f"{text[0].upper()}{text[1:]}." for text in texts]
-    if database.schema_of(db) < SCHEMA:
+    if database.release_of(db) == UNNAMED:
         sentences.append(f"{database.needs_upgrade(layout)}.")
     return [
         *problems.notices(db, now),
@@ -278,7 +279,7 @@ def _job(db: sqlite3.Connection, settings: Settings, workunit: sqlite3.Row, now:
         problem=next(
             (row["problem"] for row in reversed(rows) if row["outcome"] in _ERRORS and row["problem"]), ""
         ),
-        unmet="" if holders else _unmet(db, jobs.read(workunit["job"]), now),
+        unmet="" if holders else _unmet(db, jobs.read(workunit["job"], workunit["release"]), now),
         taker=None if holders or successes else _taker(db, settings, workunit["id"], rows, now),
     )
 
@@ -377,20 +378,33 @@ def _shortfall(db: sqlite3.Connection, result: sqlite3.Row, now: float) -> Short
 
 def _unmet(db: sqlite3.Connection, workunit: jobs.Workunit, now: float) -> str:
     """Return what a workunit needs and no known computer has; "" if one has it."""
-    if workunit.platforms and (computers := app_versions.computers(db, now)):
-        versions = app_versions.all_versions(db)
-        if not any(
-            app_versions.for_workunit(app_versions.choose(versions, each), workunit) for each in computers
-        ):
-            if any(file.platforms for file in workunit.inputs):
-                return f"{' or '.join(workunit.platforms)}, for which its packages were prepared"
-            return f"a {platform_names.in_words(workunit.platforms)} computer"
-    return workload.unmet(db, workunit, now - app_versions.KNOWN_SECONDS)
+    return _unmet_app_version(db, workunit, now) or workload.unmet(
+        db, workunit, now - app_versions.KNOWN_SECONDS
+    )
 
 
-def _fits(db: sqlite3.Connection, job: str, now: float) -> bool:
-    """Return whether a known computer has what a workunit needs, given its column `job`."""
-    return not _unmet(db, jobs.read(job), now)
+def _unmet_app_version(db: sqlite3.Connection, workunit: jobs.Workunit, now: float) -> str:
+    """Return the release or the platforms that a workunit needs, if no known computer has them; or ""."""
+    if workunit.release > releases.CURRENT:
+        return f"a server of {workunit.release.title} or later"
+    versions = app_versions.all_versions(db)
+    if not workunit.platforms and all(version.release >= workunit.release for version in versions):
+        return ""
+    computers = [app_versions.for_computer(versions, each) for each in app_versions.computers(db, now)]
+    if not computers or any(app_versions.for_workunit(own, workunit) for own in computers):
+        return ""
+    of_any_release = dataclasses.replace(workunit, release=UNNAMED)
+    if any(app_versions.for_workunit(own, of_any_release) for own in computers):
+        remedy = "`pymw project status` says how to get one"
+        return f"an app version of {workunit.release.title} or later; {remedy}"
+    if any(file.platforms for file in workunit.inputs):
+        return f"{' or '.join(workunit.platforms)}, for which its packages were prepared"
+    return f"a {platform_names.in_words(workunit.platforms)} computer" if workunit.platforms else ""
+
+
+def _fits(db: sqlite3.Connection, row: sqlite3.Row, now: float) -> bool:
+    """Return whether a known computer has what a workunit needs, given its columns `job` and `release`."""
+    return not _unmet(db, jobs.read(row["job"], row["release"]), now)
 
 
 def _cut_offs(results: Sequence[sqlite3.Row], delivered: int) -> list[float]:

@@ -13,9 +13,10 @@ from pymw.boinc.protocol.backend import NotStaged
 from pymw.boinc.protocol.jobs import Workunit
 from pymw.boinc.protocol.markup import Fields, element, elements
 from pymw.errors import ProjectError
+from pymw_packager import releases
 from pymw_packager.names import APP
 
-from pymw_server.embedded.records import functions, programs, removal, submission, tallies
+from pymw_server.embedded.records import earlier_releases, functions, programs, removal, submission, tallies
 from pymw_server.embedded.records.removal import Leftovers
 from pymw_server.embedded.rpc import batches, job_format
 from pymw_server.embedded.rpc.batches import BatchState
@@ -43,6 +44,8 @@ def prepared(command: str, request: str) -> Step:
         batch = Fields(content)
         _check_application(batch)
         jobs = [job_format.read_job(text) for tag, text in elements(content) if tag == "job"]
+        for job in jobs:
+            _check_release(job.release)
         return partial(_submit, batch, jobs)
     if command in ("abort_jobs", "recall_jobs"):
         names = [name.strip() for tag, name in elements(request) if tag == "job_name"]
@@ -65,6 +68,16 @@ def expire(db: sqlite3.Connection, now: float) -> Leftovers | None:
 def _check_application(fields: Fields) -> None:
     if (name := fields.text("app_name", 64)) != APP:
         raise Refusal(f"app not found: {html.escape(name)}")
+
+
+def _check_release(release: releases.Release) -> None:
+    if release == releases.UNNAMED:
+        raise Refusal(earlier_releases.UPGRADE_PROGRAM)
+    if release > releases.CURRENT:
+        raise Refusal(
+            f"its server runs {releases.CURRENT.title}, which is older than the program's {release.title}: "
+            "upgrade PyMW on the server, and start the server again"
+        )
 
 
 def _create(fields: Fields, db: sqlite3.Connection, now: float) -> tuple[str, Leftovers]:

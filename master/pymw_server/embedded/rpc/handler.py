@@ -16,15 +16,17 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from functools import partial
 from urllib.parse import parse_qs
 
-from pymw.boinc.protocol import jobs, markup, project_status, rpc_format
+from pymw.boinc.protocol import jobs, markup, project_releases, project_status, rpc_format
 from pymw.boinc.protocol.backend import DiskFull
 from pymw.boinc.protocol.markup import BadRequest, Fields
 from pymw.boinc.protocol.project_facts import ANY_CORES, Facts
 from pymw.boinc.protocol.statuses import State
 from pymw.tasks import task_keys
 from pymw.tasks.agreement import ALIKE, CLOSE, FUNCTION
+from pymw_packager import releases
 from pymw_packager.names import APP, WASI
 from pymw_packager.warn_once import WarnOnce
+from pymw_worker.gpu.cards import TITLES
 from starlette.requests import Request
 from starlette.responses import FileResponse, HTMLResponse, Response
 from starlette.routing import Route
@@ -36,7 +38,7 @@ from pymw_server.embedded.http.request_limits import address_of
 from pymw_server.embedded.http.uploads import Uploads
 from pymw_server.embedded.http.writer import Writer
 from pymw_server.embedded.layout import Layout
-from pymw_server.embedded.records import app_versions, collected, database, input_files
+from pymw_server.embedded.records import app_versions, collected, database, input_files, packaging
 from pymw_server.embedded.records.removal import PORTION, Leftovers
 from pymw_server.embedded.rpc import commands, forms, queries
 from pymw_server.embedded.rpc.finished_jobs import FinishedJobs
@@ -53,6 +55,7 @@ _REQUEST_BYTES = 10_000_000  # bytes of a request, without files
 _UPLOAD = 2**53
 # A program with rounds, or one that cancels its calls one by one, would fill the log.
 _FREQUENT = ("note_calls", "create_batch", "submit_batch", "abort_jobs", "recall_jobs")
+_VARY = {"Vary": project_releases.HEADER}
 _HEAD = '<?xml version="1.0" encoding="UTF-8" ?>\n'
 
 
@@ -243,33 +246,43 @@ class RemoteHandler:
         return Response(_HEAD + await self._read(queries.server_status), media_type="text/xml")
 
     async def _facts(self, http: Request) -> Response:
-        return Response(await self._read(self._facts_text), media_type="application/json")
+        text = await self._read(partial(self._facts_text, release=_release_of(http)))
+        return Response(text, media_type="application/json", headers=_VARY)
 
     async def _platforms(self, http: Request) -> Response:
         now = time.time()
-        platforms = await self._read(lambda db: app_versions.attended(db, now))
+        platforms = await self._read(lambda db: app_versions.attended(db, now, _release_of(http)))
         status = project_status.Status(now, platforms, confirmed=platforms)
-        return Response(status.data(), media_type="application/json")
+        return Response(status.data(), media_type="application/json", headers=_VARY)
 
-    def _facts_text(self, db: sqlite3.Connection) -> str:
+    def _facts_text(self, db: sqlite3.Connection, release: releases.Release) -> str:
+        """Return what the project offers to a program of this release."""
         public = self._layout.task_key.with_suffix(".pub")
         keys = () if self._settings.unsigned else (task_keys.read_public(public).public.hex(),)
         versions = app_versions.all_versions(db)
+        named = packaging.project_releases(db, self._layout)
         return Facts(
             APP,
             keys,
             1,
             (CLOSE, ALIKE, FUNCTION),
-            tuple(app_versions.pythons(self._layout, versions)),
-            messages=True,
-            output_files=app_versions.send_files(self._layout, versions),
-            shared_disk=app_versions.share_disks(self._layout, versions),
+            tuple(app_versions.pythons(self._layout, versions, release)),
             cores=ANY_CORES,
             runtimes=("", WASI),
-            gpus=app_versions.gpus(self._layout, versions),
-            targets=app_versions.targets(db, self._layout),
+            gpus=("", *TITLES),
+            targets=app_versions.targets(db, self._layout, release),
             keep_batches=self._settings.keep_batches,
+            app_releases=named.app_versions,
+            renewing=tuple(sorted(named.renewing)),
         ).text()
+
+
+def _release_of(http: Request) -> releases.Release:
+    """Return the release of the program that asks."""
+    try:
+        return releases.parse(http.headers.get(project_releases.HEADER))
+    except ValueError:
+        return releases.UNNAMED
 
 
 def _output_name(db: sqlite3.Connection, result: str, number: int) -> str:

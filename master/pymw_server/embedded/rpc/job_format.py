@@ -12,6 +12,7 @@ from pymw.boinc.protocol.jobs import HIGHEST_PRIORITY, VERSION, Input, Output, W
 from pymw.boinc.protocol.markup import BadRequest, Fields, elements
 from pymw.boinc.protocol.rpc_format import FILE_MODE
 from pymw.tasks.counts import FunctionCounts
+from pymw_packager import releases
 
 _ESCAPED_BYTE = re.compile(rb"&#([0-9]{1,3});")
 _FILE_REF = re.compile(r"<file_ref>(.*?)</file_ref>", re.DOTALL)
@@ -57,7 +58,15 @@ def read_job(text: str) -> Workunit:
         network=job_fields.integer("network", 1) != 0 if "network" in job_fields else None,
         priority=job_fields.number("own_priority", 0.0, -HIGHEST_PRIORITY, HIGHEST_PRIORITY),
         is_transient="transient" in job_fields,
+        release=_release(job_fields),
     )
+
+
+def _release(fields: Fields) -> releases.Release:
+    try:
+        return releases.parse(fields["release"].strip()) if "release" in fields else releases.UNNAMED
+    except ValueError as error:
+        raise BadRequest(f"a job {error}") from error
 
 
 def read_function(fields: Fields) -> str:

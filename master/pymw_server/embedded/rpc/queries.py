@@ -238,7 +238,9 @@ def query_advice(db: sqlite3.Connection, layout: Layout, request: str) -> str:
 
 
 def query_packaging(settings: Settings, db: sqlite3.Connection, layout: Layout, request: str) -> str:
-    """Return the command that builds the next app versions."""
+    """Return the command that builds the next app versions, or the remedy for the named ones."""
+    if folders := {name.strip() for tag, name in elements(request) if tag == "app_version"}:
+        return element("remedy", html.escape(packaging.remedy(db, layout, settings, folders)))
     return element("command", html.escape(packaging.replacing(db, layout, settings)))
 
 

@@ -70,5 +70,13 @@ def bind(db: sqlite3.Connection, workunit: int, computer: str) -> None:
     )
 
 
+def follow_upgrade(db: sqlite3.Connection, old: int, new: int) -> None:
+    """Bind the workunits of an app version to its successor, or no computer could complete their quorums."""
+    db.execute("UPDATE alike SET kind = ? WHERE kind = ?", (f"{_VERSION} {new}", f"{_VERSION} {old}"))
+    db.execute(
+        "UPDATE alike SET kind = ? || substr(kind, instr(kind, ' ')) WHERE kind LIKE ?", (new, f"{old} %")
+    )
+
+
 def _version_of(computer: str) -> str:
     return f"{_VERSION} {computer.partition(' ')[0]}"

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import math
 import sqlite3
-from collections.abc import Mapping
+from collections.abc import Sequence
 
 from pymw.boinc.protocol import jobs
 from pymw.boinc.protocol.statuses import State
@@ -24,14 +24,14 @@ from pymw_server.embedded.scheduling.work_choice import may_have_effects
 from pymw_server.embedded.scheduling.workload import Task, Workload, width
 
 _HELD = f"""
-SELECT result.name, result.card, result.sent, result.started, workunit.job,
+SELECT result.name, result.card, result.sent, result.started, workunit.job, workunit.release,
     workunit.network AS has_effects
 FROM result JOIN workunit ON workunit.id = result.workunit
 WHERE result.host = ? AND result.state = {State.IN_PROGRESS:d} AND canonical IS NULL AND error_mask = 0"""
 
 
 def surplus(
-    db: sqlite3.Connection, host: Host, computer: Computer, versions: Mapping[str, AppVersion], soon: float
+    db: sqlite3.Connection, host: Host, computer: Computer, versions: Sequence[AppVersion], soon: float
 ) -> list[str]:
     """Return the names of the results that a client does not need, if it asks again in `soon` seconds."""
     estimates = Estimates(db, host)
@@ -39,7 +39,7 @@ def surplus(
     workloads[""] = Workload(computer.processors)
     names = []
     for row in sorted(db.execute(_HELD, (host.id,)), key=_start_order):
-        workunit = estimates.apply(jobs.read(row["job"]))
+        workunit = estimates.apply(jobs.read(row["job"], row["release"]))
         workload, version = workloads.get(row["card"]), for_workunit(versions, workunit)
         if workload is None or version is None:
             continue

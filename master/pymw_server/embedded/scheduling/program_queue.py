@@ -28,7 +28,7 @@ COLUMNS = """
 result.id, result.name, result.nonce, result.workunit, result.created, result.stage, result.program,
 result.priority, result.retry, workunit.job, workunit.function, workunit.network AS has_effects,
 workunit.calls - workunit.delivered AS calls, workunit.delivered,
-workunit.too_little_memory, alike.kind"""
+workunit.too_little_memory, workunit.release, alike.kind"""
 JOINS = "CROSS JOIN workunit ON workunit.id = result.workunit LEFT JOIN alike ON alike.workunit = workunit.id"
 _UNSENT = f"""
 SELECT {COLUMNS} FROM result INDEXED BY result_turn {JOINS}

@@ -90,7 +90,7 @@ def take(
     rows = _results_of_host(db, reports, host)
     successes = 0
     for report in reports:
-        # Also from a repeated report: if an older worker has stayed, only that one has the stderr.
+        # Also from a repeated report: after a stay, only that one may have the stderr.
         sandboxes.note(db, host, report.stderr)
         row = rows.pop(report.name, None)
         if row is None:

@@ -33,6 +33,7 @@ from pymw.boinc.protocol import jobs
 from pymw.boinc.protocol.markup import block, element, escape
 from pymw.boinc.protocol.statuses import ErrorMask, Outcome, State
 from pymw.system.recent import Recent
+from pymw_packager import releases
 from pymw_platforms import BROWSER
 
 from pymw_server.embedded import signing_key
@@ -136,7 +137,7 @@ _REMOVED = """
 SELECT value FROM json_each(?) WHERE NOT EXISTS (SELECT 1 FROM input_file WHERE name = value)"""
 _IN_PROGRESS = f"""
 SELECT result.id, result.name, result.nonce, result.workunit, result.deadline, result.card, result.stay,
-    result.program, workunit.job, workunit.error_mask, workunit.canonical
+    result.program, workunit.job, workunit.release, workunit.error_mask, workunit.canonical
 FROM result JOIN workunit ON workunit.id = result.workunit
 WHERE result.host = ? AND result.state = {State.IN_PROGRESS:d}"""
 
@@ -151,9 +152,7 @@ class Scheduler:
         secret: bytes,
         forget: Callable[[str], None],
         browsers: bool = True,
-        can_tidy: Callable[[AppVersion], bool] = lambda version: False,
         awaited: Awaited = nothing_awaited,
-        can_download: Callable[[AppVersion], bool] = lambda version: False,
     ) -> None:
         """Create a scheduler.
 
@@ -163,15 +162,11 @@ class Scheduler:
             secret: certifies uploads; set the attribute to replace it.
             forget: removes an uploaded file, if it exists.
             browsers: whether they get tasks.
-            can_tidy: whether an app version knows tidying tasks (volunteer_disk.py).
             awaited: has a client's best app version built, if the project lacks it (on_demand.py).
-            can_download: whether an app version's worker downloads large inputs (stays/guest_inputs.py).
         """
         self._awaited = awaited
         self._joined = Recent[int, bool](_MOST_JOINED)  # the computers that have asked since the start
         self._browsers = browsers
-        self._can_tidy = can_tidy
-        self.can_download = can_download
         self.settings = settings
         self._first_key = code_sign_key.strip()
         self.secret = secret
@@ -181,7 +176,7 @@ class Scheduler:
         self.crowd = Crowd(settings.next_rpc_delay)
         self._quiet = QuietClients(settings)
         self._speculations = SpeculationCache(settings, self.crowd)
-        self._carriers = Carriers(settings, self.crowd, forget, can_download)
+        self._carriers = Carriers(settings, self.crowd, forget)
         self._processors = UsedProcessors()
         self.fetches = Fetches()
         self.standings = Standings(self._speculations, self.crowd)
@@ -281,7 +276,7 @@ class Scheduler:
         wanted = WorkRequest(
             request=request,
             host=host,
-            versions=app_versions.choose(versions, request.platforms),
+            versions=app_versions.for_computer(versions, request.platforms),
             limit=1,
             workload=Workload(request.computer.processors, on_fraction=request.computer.on_fraction),
             share=Share(tasks=1, soon=0),
@@ -388,26 +383,28 @@ class Scheduler:
         self, db: sqlite3.Connection, request: SchedulerRequest, host: Host, pause: float, now: float
     ) -> str:
         """Return the reply's tasks for a client that must wait `pause` seconds before it asks again."""
-        versions = app_versions.choose(self.all_versions(db), request.platforms)
+        versions = app_versions.for_computer(self.all_versions(db), request.platforms)
         if (excuse := self._without_application(db, request, versions)) is not None:
             return excuse
-        can_tidy = "" in versions and self._can_tidy(versions[""])
-        disk = VolunteerDisk(db, host.id, request, can_tidy)
+        # A tidying task is a job of the server's own release.
+        tidier = app_versions.choose(versions, "", releases.CURRENT)
+        disk = VolunteerDisk(db, host.id, request, can_tidy=tidier is not None)
         assigned, log_lines = self._assign(db, request, host, versions, disk, pause, now)
         for_guests = self.fetches.take(host.id, request.files)
         disk.note_sent([*for_guests, *(assignment.workunit for assignment in assigned)], now)
         assigned = self._carriers.invite(db, assigned, request, host, now)
         # A client keeps the archives of all its jobs, so a tidying task would find nothing to remove.
-        if not assigned and not self._carriers.any_on(db, host) and (tidying := disk.tidying_task()):
-            assigned = [Assignment(tidying.name, 0, now + tidying.delay_bound, tidying, versions[""])]
+        is_idle = not assigned and not self._carriers.any_on(db, host)
+        if tidier and is_idle and (tidying := disk.tidying_task()):
+            assigned = [Assignment(tidying.name, 0, now + tidying.delay_bound, tidying, tidier)]
         files = self._file_elements(db, host, disk, for_guests)
         return log_lines + files + self._task_elements(db, request, host, assigned)
 
     def _without_application(
-        self, db: sqlite3.Connection, request: SchedulerRequest, versions: Mapping[str, AppVersion]
+        self, db: sqlite3.Connection, request: SchedulerRequest, versions: Sequence[AppVersion]
     ) -> str | None:
         """Return what a client is told if it has no application, or must wait for one; otherwise None."""
-        python = versions.get("")
+        python = app_versions.choose(versions)
         build = self._awaited(db, request.platforms, python.platform if python else "")
         standing = self.standings.of(request.computer.cpid)
         if build is not None and not build.problem:
@@ -454,7 +451,7 @@ class Scheduler:
         db: sqlite3.Connection,
         request: SchedulerRequest,
         host: Host,
-        versions: Mapping[str, AppVersion],
+        versions: Sequence[AppVersion],
         disk: VolunteerDisk,
         pause: float,
         now: float,
@@ -524,7 +521,7 @@ class Scheduler:
         db: sqlite3.Connection,
         request: SchedulerRequest,
         rows: Sequence[sqlite3.Row],
-        versions: Mapping[str, AppVersion],
+        versions: Sequence[AppVersion],
         estimates: Estimates,
         now: float,
     ) -> list[Assignment]:
@@ -545,7 +542,7 @@ class Scheduler:
                 continue
             if card and not card.want_work:
                 continue
-            workunit = estimates.apply(jobs.read(row["job"]))
+            workunit = estimates.apply(jobs.read(row["job"], row["release"]))
             version = app_versions.for_workunit(versions, workunit)
             if version is None:  # it has another platform now
                 continue

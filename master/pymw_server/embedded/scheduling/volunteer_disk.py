@@ -79,7 +79,7 @@ class VolunteerDisk:
     """
 
     def __init__(self, db: sqlite3.Connection, host: int, request: SchedulerRequest, can_tidy: bool) -> None:
-        """Read what the computer has. `can_tidy` says whether its app version knows tidying tasks."""
+        """Read what the computer has. `can_tidy` says whether it has an app version for tidying tasks."""
         self._db = db
         self._host = host
         self._request = request

@@ -15,7 +15,7 @@ import math
 import sqlite3
 import time
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from enum import Enum, auto
 from itertools import islice
@@ -134,7 +134,7 @@ class WorkRequest:
     Attributes:
         request: as the client sent it.
         host: the computer, as it is after the request's reports.
-        versions: its app versions, by runtime.
+        versions: its app versions, the preferred ones first.
         limit: the maximum number of results.
         workload: the tasks that it already has.
         share: its share of the waiting work.
@@ -148,7 +148,7 @@ class WorkRequest:
 
     request: SchedulerRequest
     host: Host
-    versions: Mapping[str, AppVersion]
+    versions: Sequence[AppVersion]
     limit: int
     workload: Workload
     share: Share
@@ -195,7 +195,6 @@ class _Search:
         bars: what its kills keep from it.
         card: the type of the graphics cards that it is for; "" for the processors.
         queue: the value of `card` in the unsent results for them.
-        kind: the kind of computer, for workunits whose results must come from alike ones.
         taken: the results so far.
         seconds, cores: their processor time, and the cores that they use.
         is_too_busy: whether it has left a result for later, because the computer has too much.
@@ -209,8 +208,6 @@ class _Search:
         self.bars = bars
         self.card = wanted.cards.type if wanted.cards else ""
         self.queue = ANY if wanted.cards else ""
-        native_version = wanted.versions[""].id if "" in wanted.versions else 0
-        self.kind = homogeneous.kind_of(wanted.request, native_version, wanted.cards)
         self.taken: list[Assignment] = []
         self.seconds = 0.0
         self.cores = 0
@@ -224,6 +221,10 @@ class _Search:
         self._too_long: set[tuple[Function, float]] = (
             set()
         )  # with the seconds of calls for longer allocations
+
+    def kind(self, version: AppVersion) -> str:
+        """Return the kind of computer, for workunits whose results must come from alike ones."""
+        return homogeneous.kind_of(self.wanted.request, version.id, self.wanted.cards)
 
     def is_over(self) -> bool:
         """Return whether the computer has all that it asked for or may get, or is too busy for more."""
@@ -448,12 +449,12 @@ class ResultQueue:
         wanted = search.wanted
         if 0 < wanted.request.computer.lent_memory <= row["too_little_memory"]:
             return None
-        if not self._suits(db, row, wanted.host, search.kind, now):
+        if self._has_had(db, row, wanted.host, now):
             return None
         if (barred_until := search.bars.until(row, is_retry)) > now:
             search.skips.await_time(barred_until)
             return None
-        workunit = wanted.estimates.apply(jobs.read(row["job"]), is_retry)
+        workunit = wanted.estimates.apply(jobs.read(row["job"], row["release"]), is_retry)
         platforms = wanted.request.platforms
         if workunit.shared_disk and not shared_disks.may_take(db, wanted.host.id, platforms, row["workunit"]):
             return None
@@ -462,6 +463,8 @@ class ResultQueue:
         if version is None or not wanted.workload.could_finish(task):
             return None
         is_alike = row["kind"] is not None
+        if is_alike and not homogeneous.suits(db, row["workunit"], row["kind"], search.kind(version)):
+            return None
         return _Offer(row["workunit"], workunit, version, task, is_alike=is_alike, calls=row["calls"])
 
     def start_again(self, host: int) -> None:
@@ -474,11 +477,10 @@ class ResultQueue:
             self._cleared_at = time.monotonic()
         return self._skips[host]
 
-    def _suits(self, db: sqlite3.Connection, row: sqlite3.Row, host: Host, kind: str, now: float) -> bool:
-        if not homogeneous.suits(db, row["workunit"], row["kind"], kind):
-            return False
+    def _has_had(self, db: sqlite3.Connection, row: sqlite3.Row, host: Host, now: float) -> bool:
         values = {"workunit": row["workunit"], "host": host.id, "account": host.account, "now": now}
-        return db.execute(_HAD_BY_ACCOUNT if self._per_account else _HAD_BY_HOST, values).fetchone() is None
+        query = _HAD_BY_ACCOUNT if self._per_account else _HAD_BY_HOST
+        return db.execute(query, values).fetchone() is not None
 
     def _send(
         self, db: sqlite3.Connection, search: _Search, candidate: Candidate, offer: _Offer, now: float
@@ -494,7 +496,7 @@ class ResultQueue:
         host, version, receiver = search.wanted.host, offer.version, search.wanted.receiver
         self._allocations.note_taken(host.id)
         if offer.is_alike:
-            homogeneous.bind(db, offer.workunit_id, search.kind)
+            homogeneous.bind(db, offer.workunit_id, search.kind(version))
         deadline = now + offer.workunit.delay_bound
         values = {
             "id": result["id"],
@@ -574,7 +576,7 @@ def _is_to_split(db: sqlite3.Connection, offer: _Offer, wanted: WorkRequest) -> 
 
 
 def may_have_effects(row: sqlite3.Row, version: AppVersion) -> bool:
-    """Return whether a task may use the network or a shared disk. Earlier releases don't say it."""
+    """Return whether a task may use the network or a shared disk. Old queued jobs don't say it."""
     return version.plan_class == "network" if row["has_effects"] is None else bool(row["has_effects"])
 
 
@@ -593,7 +595,7 @@ def _repeats_download(row: sqlite3.Row, offer: _Offer, wanted: WorkRequest) -> b
 def _version(
     db: sqlite3.Connection,
     row: sqlite3.Row,
-    versions: Mapping[str, AppVersion],
+    versions: Sequence[AppVersion],
     workunit: Workunit,
     is_retry: bool,
 ) -> AppVersion | None:

@@ -19,7 +19,6 @@ from pymw_worker.boinc.exit_codes import true_status
 from pymw_worker.stay import messages, project_url
 
 from pymw_server.embedded.records import attendance, stays
-from pymw_server.embedded.records.app_versions import AppVersion
 from pymw_server.embedded.records.attendance import Attendance
 from pymw_server.embedded.records.hosts import Host
 from pymw_server.embedded.records.stays import Carrier
@@ -35,7 +34,7 @@ _RETRY_SECONDS = 60.0  # between two invitations for a computer whose workers ha
 _ENDING_SECONDS = 60.0  # that a client may take to notice that a worker has ended
 # A client puts a job whose deadline is near before its other projects. So that of a stay is kept far away.
 _NEAREST_DEADLINE, _NEW_DEADLINE = 12 * 3600.0, 7 * 86_400.0  # seconds from now
-# A worker that cannot reach the project says so. Only browsers and older workers leave without a word.
+# A worker that cannot reach the project says so. Only browsers leave without a word.
 _NO_REASON = "its workers give no reason"
 _REASON = re.compile(f"{messages.NO_STAY}([ -~]{{1,200}})")
 _COUNT_WORK = f"UPDATE result SET worked = worked + ? WHERE id = ? AND state = {State.IN_PROGRESS:d}"
@@ -60,7 +59,6 @@ class Carriers:
 
     Args:
         forget: Removes an uploaded file, if it exists.
-        can_download: Returns whether an app version's worker downloads large inputs.
     """
 
     def __init__(
@@ -68,12 +66,10 @@ class Carriers:
         settings: Settings,
         crowd: Crowd,
         forget: Callable[[str], None],
-        can_download: Callable[[AppVersion], bool],
     ) -> None:
         self._settings = settings
         self._crowd = crowd
         self._forget = forget
-        self._can_download = can_download
 
     def any_on(self, db: sqlite3.Connection, host: Host) -> bool:
         """Return whether a client still has an invited job, which `note` may hide."""
@@ -232,7 +228,7 @@ class Carriers:
 
     def _max_download(self, assignment: Assignment, request: SchedulerRequest) -> float:
         """Return the bytes that a job's worker could download for a guest like that job."""
-        if not self._can_download(assignment.version):
+        if not assignment.version.can_download:
             return 0.0
         workunit = assignment.workunit
         return fitting.lent_for_downloads(request.computer, workunit, workunit.disk_bound)
@@ -245,7 +241,7 @@ class Carriers:
         host: Host,
         now: float,
     ) -> Assignment:
-        if not fitting.may_carry(assignment.workunit, host.fpops):
+        if not assignment.version.can_stay or not fitting.may_carry(assignment.workunit, host.fpops):
             return assignment
         download_bytes = guest_inputs.own_download_bytes(db, assignment.workunit.inputs)
         if download_bytes > self._max_download(assignment, request):
@@ -305,7 +301,7 @@ def _note_whether_it_stays(
         if true_status(report.exit_status, report.stderr) or (carrier and carrier.began is not None):
             continue
         stated = _REASON.search(report.stderr)
-        # Browsers and workers of PyMW 1.3 leave large outputs to the client, on any computer.
+        # Browsers leave large outputs to the client, on any computer.
         is_small = sum(file.nbytes for file in report.files.values()) <= messages.MOST_INLINE
         if carrier and carrier.started is None and (stated or is_small):
             reason = stated[1] if stated else _NO_REASON

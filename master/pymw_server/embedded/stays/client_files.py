@@ -51,7 +51,7 @@ def read(db: sqlite3.Connection, carrier: Carrier, request: SchedulerRequest) ->
     """Return the files of a carrier's client, given that client's last request."""
     damaged = {row["file"] for row in db.execute(_DAMAGED, (carrier.host,))}
     held = {file.file for file in carrier.workunit.inputs}
-    if carrier.is_lasting:  # browsers and workers of PyMW 1.3 know only their own job's
+    if carrier.is_lasting:  # browsers know only their own job's
         held |= set(request.files) - damaged
     return ClientFiles(held, damaged)
 

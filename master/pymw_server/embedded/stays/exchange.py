@@ -232,13 +232,15 @@ class Exchange:
         carrier = worker.carrier
         files = client_files.read(db, carrier, worker.request)
         versions = self._scheduler.all_versions(db)
+        own = next((version for version in versions if version.id == carrier.app_version), None)
         if carrier.guest is not None:  # an answer was lost, or this ask is an old one
             held = stays.held(db, carrier)
             if held and held.is_needed:
                 step = _admit(db, worker, files, _memory(db, worker), held, carrier.memory)
-                own = [version for version in versions if version.id == carrier.app_version]
-                return replace(step, prefers_downloads=any(map(self._scheduler.can_download, own)))
+                return replace(step, prefers_downloads=own is not None and own.can_download)
             guests.give_back(db, carrier, now)
+        if own is None or not own.can_stay:
+            return self._leave(db, carrier, now)
         if not self._takes_more(worker, ask, now) or not _clear_queue(db, worker, versions, now):
             return self._leave(db, carrier, now)
         if client_queue.has_waiting_guest(db, carrier.host, now):
@@ -269,10 +271,7 @@ class Exchange:
                 return Fit.NO
             if not memory.has_room_for_guest(workunit.memory_bound):
                 return Fit.NO
-            can_download = self._scheduler.can_download(version)
-            fit = fitting.fit(
-                db, carrier, worker.request, files, workunit, version, can_download, fetches, now
-            )
+            fit = fitting.fit(db, carrier, worker.request, files, workunit, version, fetches, now)
             if fit is Fit.SOON:
                 downloading.append(workunit.name)
             if fit is Fit.NOW and not memory.is_free(carrier, workunit.memory_bound):

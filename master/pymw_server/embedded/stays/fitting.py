@@ -99,7 +99,6 @@ def fit(
     files: ClientFiles,
     workunit: Workunit,
     version: AppVersion,
-    can_download: bool,
     fetches: Fetches,
     now: float,
 ) -> Fit:
@@ -109,7 +108,6 @@ def fit(
         request: The last one of the carrier's client.
         version: The computer's app version for the workunit. It decides the runtime, and whether the
             volunteer sees the mark "(network)".
-        can_download: Whether the worker of that version downloads large inputs.
     """
     own, guest, computer = carrier.workunit, workunit.on(version.platform), request.computer
     if version.id != carrier.app_version or not may_carry(guest, computer.fpops):
@@ -123,7 +121,7 @@ def fit(
     room = own.disk_bound - messages.MOST_KEPT - in_slot
     if room < 0:
         return Fit.NO
-    max_download = min(room, lent_for_downloads(computer, guest, in_slot)) if can_download else 0.0
+    max_download = min(room, lent_for_downloads(computer, guest, in_slot)) if version.can_download else 0.0
     return _fit_of_files(db, carrier, request, files, guest, in_slot, max_download, fetches, now)
 
 

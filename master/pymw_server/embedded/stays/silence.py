@@ -16,7 +16,6 @@ from pymw_worker.stay import messages
 from pymw_server.embedded.records import stays
 from pymw_server.embedded.scheduling.crowd import Crowd
 from pymw_server.embedded.stays import guests
-from pymw_server.embedded.validation import transitions
 
 _AWAY_SECONDS = 5.0  # between two looks, after which the server was silent, not the workers
 _FORGET_SECONDS = 3600.0  # after which the invitations of a computer that no longer asks are void
@@ -32,9 +31,6 @@ WHERE id IN (SELECT guest FROM stay WHERE {stays.STAYING} AND {_KEEPS_GUEST})
     AND stay NOT IN (SELECT value FROM json_each(:asking))
     AND ({stays.due_after("max(heard, :listening_since)", ":least")} < :earliest
         OR {stays.HEARD} > :latest)"""
-_WITHOUT_CARRIER = f"""
-SELECT id FROM result WHERE state = {State.IN_PROGRESS:d} AND stay != ''
-    AND NOT EXISTS (SELECT 1 FROM stay WHERE stay.name = result.stay)"""
 _IS_GONE = "(SELECT last_rpc FROM host AS computer WHERE computer.id = host) < :before"
 _HAS_NO_GUEST = "NOT EXISTS (SELECT 1 FROM result WHERE id = guest)"
 _FORGET = (
@@ -54,9 +50,6 @@ class Silence:
     def look(self, db: sqlite3.Connection, now: float, asking: Collection[str], delay: float) -> None:
         """See Exchange.look_after."""
         self._crowd.note_delay(delay, now)
-        if self._last_look is None:  # a server of PyMW 1.3 has kept its stays only in memory
-            for row in db.execute(_WITHOUT_CARRIER).fetchall():
-                transitions.take_back(db, row["id"], now)
         if self._last_look is None or abs(now - self._last_look) > _AWAY_SECONDS:
             self._listening_since = now
         self._last_look = now

@@ -10,7 +10,6 @@ fault that follows a task to a second computer is the task's, and is not carried
 
 from __future__ import annotations
 
-import re
 import sqlite3
 from enum import Enum
 
@@ -46,10 +45,6 @@ class Cause(Enum):
 # Whether a row of `result` was given back after a kill.
 IS_KILL = f"cause IN ('{Cause.KILLED.value}', '{Cause.SHORTAGE.value}', '{Cause.OUTGROWN.value}')"
 
-# Older app versions call a damaged file untrusted, so only the message tells.
-_DAMAGE = re.compile(
-    r"is not the one that the (code bundle names|arguments name)|code bundle is (damaged|truncated)"
-)
 _HAS_PYTHON = "SELECT 1 FROM app_file WHERE app_version = ? AND name GLOB '*.tar.*'"
 _JOB = "SELECT job FROM workunit WHERE id = ?"
 _DAMAGES = f"SELECT problem FROM result WHERE workunit = ? AND host = ? AND cause = '{Cause.DAMAGED.value}'"
@@ -93,8 +88,7 @@ def of(db: sqlite3.Connection, result: sqlite3.Row, exit_status: int, stderr: st
         return Cause.INSTALLATION if may_heal else Cause.OTHER
     is_unloadable = exit_status == exit_codes.INIT_FAILURE
     kind = endings.unloadable_kind(stderr) if is_unloadable else None
-    is_damaged = kind == Unloadable.DAMAGED or (is_unloadable and _DAMAGE.search(stderr))
-    if exit_status == DOWNLOAD_FAILED or is_damaged:
+    if exit_status == DOWNLOAD_FAILED or kind == Unloadable.DAMAGED:
         return Cause.DAMAGED if _is_excused(db, result, endings.cause(exit_status, stderr)) else Cause.OTHER
     if kind == Unloadable.BUSY:
         return Cause.BUSY

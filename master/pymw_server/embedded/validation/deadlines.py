@@ -216,8 +216,8 @@ def possible_takers(
     for host in db.execute(_NOT_TRIED, values):
         if any(able is not None and host["id"] not in able for able in (with_card, with_disk)):
             continue
-        chosen = app_versions.choose(versions, host["platforms"].split())
-        version = app_versions.for_workunit(chosen, job)
+        own = app_versions.for_computer(versions, host["platforms"].split())
+        version = app_versions.for_workunit(own, job)
         if version is not None and version.id not in failing:
             yield host["id"]
 
@@ -252,7 +252,7 @@ def _awaits_second_computer(db: sqlite3.Connection, settings: Settings, workunit
 
 
 def _job(db: sqlite3.Connection, workunit: int) -> jobs.Workunit:
-    return jobs.read(db.execute("SELECT job FROM workunit WHERE id = ?", (workunit,)).fetchone()["job"])
+    return jobs.read(*db.execute("SELECT job, release FROM workunit WHERE id = ?", (workunit,)).fetchone())
 
 
 def adjust(db: sqlite3.Connection, seconds: float) -> None:

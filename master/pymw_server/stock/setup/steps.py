@@ -382,7 +382,6 @@ class Setup:
             quorum,
             self._agreements(),
             pythons,
-            output_files=kept.output_files if kept else True,
             cores=cores,
             runtimes=runtimes,
             targets=built,

@@ -275,7 +275,6 @@ def test_files_are_renamed_with_durable_rename() -> None:
     assert sorted(renaming) == [
         "pymw_packager.client_process",  # probes whether a file is open
         "pymw_packager.locks",  # the same
-        "pymw_worker.files.parcels",  # only on workers that lack durable.rename
         "pymw_worker.system.durable",
     ]
 

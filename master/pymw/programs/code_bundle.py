@@ -419,7 +419,6 @@ def pickled(
     Raises:
         FunctionError: The function cannot be sent.
     """
-    entry = name_of(function)
     workers = workers or Workers()
     cache = cache or PickleCache()
     needed = Modules(sends_installed)
@@ -435,7 +434,7 @@ def pickled(
 
     _find_modules(needed, program, sent_settings)
     complete = bytes if workers.is_private else worker_calls.pickle_with_foreign_paths
-    packed = _pack_pickle(lean, needed, data_files.read(files), entry, python, complete)
+    packed = _pack_pickle(lean, needed, data_files.read(files), name_of(function), python, complete)
 
     settings_in_key = values.that_matter(sent_settings.settings)
     identity = fingerprint.of_program(program, settings_in_key) if workers.is_stored else None

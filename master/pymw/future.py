@@ -527,6 +527,10 @@ class Owner:
         """Return a task's reports, reusing those that are `known`."""
         return []
 
+    def reader(self, end: Ending) -> Callable[[bytes], Any]:
+        """Return the function that reads the pickles of a task's ending, also those inside its value."""
+        raise NotImplementedError
+
     def place(self, task: Future[Any]) -> Path:
         """Return a folder for an attempt at a task with the option outputs.
 

@@ -415,7 +415,7 @@ class Master(concurrent.futures.Executor):
         chunking = self._chunking(fn, chunksize, buffersize, at_once)
         returns_errors = errors == "return"
         if sees_calls:
-            tasks = Tasks(self.submit, fn, None, None, self._interface.read, returns_errors)
+            tasks = Tasks(self.submit, fn, None, None, returns_errors)
         else:
             # If the user sets the number of calls in a task, one that raises ends it, as in other executors.
             stops = not (returns_errors or chunking.learns)
@@ -455,7 +455,7 @@ class Master(concurrent.futures.Executor):
                     pack = self._dispatcher.spot_checks.keeping_objects(work, pack)
         retries = self._options.retries
         retry = self.options(retries=retries - 1)._submit_for_map if retries else None
-        return Tasks(self._submit_for_map, fn, chunk, pack, self._interface.read, returns_errors, retry)
+        return Tasks(self._submit_for_map, fn, chunk, pack, returns_errors, retry)
 
     def for_many_calls(self, shares_jobs: bool = True) -> Master:
         """Return the same master for many calls of one function, as `map` submits them.

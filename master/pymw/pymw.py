@@ -276,7 +276,7 @@ class PyMW_Master(Master):
             task.settle(None, error, Ending(ending.REFUSED, finished=time.time()))
         assert isinstance(task, PyMW_Task)
         task._has_unchosen_python = self._leaves_python_open()
-        task._is_script, task._read = True, self._interface.read
+        task._is_script = True
         task._task_name = f"{path}_{self._started}_{next(self._numbers)}"
         return task
 

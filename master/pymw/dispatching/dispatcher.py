@@ -54,6 +54,7 @@ from pymw.files.task_folder import TaskFolders
 from pymw.future import Owner, Recall, Reports
 from pymw.interfaces.base import Interface, Task
 from pymw.programs.command import Command
+from pymw.results.origins import Readers
 from pymw.system import doubts, interrupts, program_end
 from pymw.system.unread import UnreadFailures
 from pymw.tasks import ending
@@ -135,6 +136,7 @@ class Dispatcher(Owner):
         self.width = Width(interface)
         self._begin()
         self._interface = interface
+        self._readers = Readers(interface)
         self._files = files or OutputFiles(Path(FOLDER))
         self._folders = TaskFolders(interface.has_runtimes, interface.on_volunteers)
         workers = Workers(interface.in_place or interface.in_process, interface.on_volunteers)
@@ -468,6 +470,7 @@ class Dispatcher(Owner):
         self, task: Task, end: Ending, findings: str, now: float
     ) -> tuple[Any, BaseException | None, Ending]:
         """Take an attempt's times, warnings and files; return its value, its error and the final ending."""
+        self._readers.note_origin(end)
         end.finished = now
         if end.duration is not None:
             end.started = now - end.duration
@@ -489,7 +492,7 @@ class Dispatcher(Owner):
             end = self._files.keep(task, end, report)
         if has_report:
             self._shared_files.after_outputs(task, end, report)
-        value, error = results.value_of(end, self._read)
+        value, error = results.value_of(end, self.reader(end))
         if has_report or error is not None:
             self._differences.tell(task, end, error, report, lacking)
         # The value of a task with several calls may hold their exceptions.
@@ -546,10 +549,8 @@ class Dispatcher(Owner):
                 skipped = f"not computed, because another value of this function was refused: {error}"
                 self.withdraw(task, UntrustedResult(skipped), Ending(ending.REFUSED, error=error))
 
-    @property
-    def _read(self) -> Callable[[bytes], Any]:
-        """Return the function that turns a value's bytes into the value."""
-        return self._interface.read
+    def reader(self, end: Ending) -> results.Reader:
+        return self._readers.of(end)
 
     def room_again(self) -> None:
         """Note that the interface may have room again."""

@@ -257,6 +257,11 @@ class DistrustsValues:
         """The tolerance of tasks without the option `agreement`, if the user has given it one."""
         return None
 
+    @property
+    def distrusts_values(self) -> bool:
+        """Whether its workers may be hostile. A run then never unpickles their values without `trusted`."""
+        return type(self).read is not DistrustsValues.read
+
     def read(self, data: bytes) -> Any:
         """Return a value or exception from a worker's pickle.
 

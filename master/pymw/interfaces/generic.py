@@ -174,6 +174,10 @@ class GenericInterface(Interface):
             self._check  # noqa: B018
         return super().prepare(work, args, kwargs)
 
+    @property
+    def distrusts_values(self) -> bool:
+        return type(self).read is not GenericInterface.read  # its own reader only warns
+
     def read(self, data: bytes) -> Any:
         """Read a value, and warn if a volunteer's would be refused or differ: programs are tried here."""
         value = super().read(data)

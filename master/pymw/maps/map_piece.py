@@ -22,7 +22,7 @@ from pymw.programs.bundles.several_calls import SeveralCalls, is_result
 from pymw.programs.large_data import blobs
 from pymw.programs.large_data.stored_data import Stored
 from pymw.programs.user_function import PackedCall, shown_name
-from pymw.results import Reader, call_record, grouped_calls
+from pymw.results import call_record, grouped_calls
 from pymw.system import unread
 from pymw.tasks import ending
 from pymw.tasks.ending import Ending
@@ -53,7 +53,6 @@ class Tasks:
 
     Attributes:
         chunk: Makes several calls in one task; None if each task makes one.
-        read: Reads a pickle.
         name: The function's name, for messages.
         returns_errors: Whether the exception of a call takes the place of its value.
         retry: Submits a call that has had its first attempt in a chunk; None without the option retries.
@@ -65,14 +64,12 @@ class Tasks:
         function: Callable[..., Any],
         chunk: SeveralCalls | None,
         pack: Pack | None,
-        read: Reader,
         returns_errors: bool = False,
         retry: Submit | None = None,
     ) -> None:
         self.retry = retry
         self.returns_errors = returns_errors
         self.chunk = chunk
-        self.read = read
         self.name = shown_name(function)
         self.is_stopped = False
         self.counting = threading.Lock()  # of the tasks of a piece that have not ended
@@ -241,12 +238,12 @@ class MapPiece:
         return outcomes
 
     def _exception_of(self, end: Ending, future: AnyFuture[Any]) -> BaseException:
-        _, error = results.value_of(end, self._tasks.read)
+        assert isinstance(future, Future)
+        _, error = results.value_of(end, future.owner.reader(future.end))
         assert error is not None
-        if isinstance(future, Future) and future.options.files:
+        if future.options.files:
             file_hints.explain(error, end.traceback, future.options)
-        if isinstance(future, Future):
-            future.end.advise(error)
+        future.end.advise(error)
         return error
 
     def _ended(self, future: AnyFuture[Any]) -> None:

@@ -26,6 +26,7 @@ from pymw.runs.run_folder import error_context
 from pymw.runs.store import Store
 from pymw.tasks.agreement import FUNCTION
 from pymw.tasks.declarations import Interfaces
+from pymw.tasks.ending import Ending
 from pymw.tasks.options import Options
 
 _FAILED = f"""
@@ -138,8 +139,7 @@ class Again(RunDispatcher):
                 "shared_disk=True: start its program again"
             )
 
-    @property
-    def _read(self) -> Callable[[bytes], Any]:
+    def reader(self, end: Ending) -> Callable[[bytes], Any]:
         return bytes
 
 

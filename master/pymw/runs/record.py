@@ -174,4 +174,5 @@ def ending_row(record: TaskRecord, settled: Settled) -> store.Row:
         sqlite_text(message[:_EXAMPLE]),
         store.ending_json(end),
         end.data,
+        end.origin or None,
     )

@@ -30,7 +30,7 @@ from pymw_packager.warn_once import WarnOnce
 from pymw import results, terminal
 from pymw.dispatching.dispatcher import Dispatcher, Match, Settled
 from pymw.dispatching.marks import Marks
-from pymw.errors import ArgumentError, PyMWError, RunError, UntrustedResult, ValueLost
+from pymw.errors import TRUSTED_ADVICE, ArgumentError, PyMWError, RunError, UntrustedResult, ValueLost
 from pymw.files import parcels
 from pymw.files.returning.implied_outputs import implied_of
 from pymw.files.returning.output_files import OutputFiles
@@ -359,11 +359,13 @@ class RunDispatcher(Dispatcher):
         if task.options.in_place:
             self._files.in_place.remember(task, end)
         end.status = ending.VALUE
-        value, error = results.value_of(end, self._read)
+        value, error = results.value_of(end, self.reader(end))
         is_refused = isinstance(error, UntrustedResult) and error.asked
         if error is not None and not is_refused:
             log.warning("a saved value of %s cannot be used, running it again: %s", task.work.name, error)
             return False
+        if error is not None and not self._interface.distrusts_values:
+            error = _with_origin(error, self._store.shown_folder)
         end.is_saved = True
         self._saved_doubts.repeat(task, end)
         task.worker, task.started, task.attempts = stored.worker, end.started, stored.attempts
@@ -642,6 +644,17 @@ class RunDispatcher(Dispatcher):
             self.settle([_failed(task, error)])
             if not self._adopts:
                 self._cancel_work(task)
+
+
+def _with_origin(refusal: BaseException, run: Path) -> UntrustedResult:
+    """Return the refusal of a saved value, for a program that has no volunteers and expects none."""
+    assert isinstance(refusal, UntrustedResult)
+    reason = str(refusal).removesuffix(TRUSTED_ADVICE)
+    message = (
+        f"the run {run} may have this value from a volunteer, and {reason}. pymw.Master(..., trusted=True) "
+        "reads any value, but then every computer that has worked for the run can run code on this one"
+    )
+    return UntrustedResult(message, refusal.asked, refusal.data)
 
 
 def _has_failed_here(settled: Settled) -> bool:

@@ -8,7 +8,8 @@ Users may read the database with other tools, so its tables are a format:
     functions  a row for each version of a function
     tasks      state is 0 waiting, 1 started, 2 finished or 3 failed; the times are unix times, and elapsed is
                in seconds; handle is the interface's text for the task; arguments is a pickle
-    endings    log is JSON, and names the output files (record.py); data is the pickled value or exception
+    endings    log is JSON, and names the output files (record.py); data is the pickled value or exception;
+               origin is "own" or "volunteer", and NULL if an earlier release has written the row
     code       a function's bundle unless it is too large, and the options of its first task as JSON
     uses       the number of the last program that has called a function
     sources    a key of a function's text, by which another Python finds its results
@@ -32,7 +33,7 @@ from typing import Any
 
 from pymw.errors import RunError
 from pymw.programs.changes import hash_seed
-from pymw.runs import run_folder
+from pymw.runs import earlier_origins, run_folder
 from pymw.runs.run_folder import error_context
 from pymw.system import current_folder
 from pymw.system.claims import ClaimedConnection
@@ -121,7 +122,8 @@ class Change(Enum):
         handle = CASE WHEN state = {HANDED} THEN handle END WHERE number = ?"""
     HANDLE = "UPDATE tasks SET handle = ? WHERE number = ?"
     END = "UPDATE tasks SET state = ?, started = ?, finished = ?, elapsed = ?, worker = ? WHERE number = ?"
-    ENDING = "INSERT OR REPLACE INTO endings (task, status, kind, message, log, data) VALUES (?,?,?,?,?,?)"
+    ENDING = """INSERT OR REPLACE INTO endings (task, status, kind, message, log, data, origin)
+        VALUES (?, ?, ?, ?, ?, ?, ?)"""
     # The interface had the task, and there is no end to save.
     RELEASE = f"UPDATE tasks SET state = {_RELEASED} WHERE number = ? AND state = {HANDED}"
 
@@ -214,6 +216,8 @@ class Store:
         write("CREATE TABLE IF NOT EXISTS sources (source BLOB PRIMARY KEY, function INTEGER, python TEXT)")
         write("CREATE TABLE IF NOT EXISTS jobs (name TEXT PRIMARY KEY, terms TEXT NOT NULL)")
         write("CREATE TABLE IF NOT EXISTS checkpoints (key BLOB PRIMARY KEY, identifier TEXT NOT NULL)")
+        if not write("SELECT 1 FROM pragma_table_info('endings') WHERE name = 'origin'").fetchone():
+            write("ALTER TABLE endings ADD COLUMN origin TEXT")
         write("INSERT OR IGNORE INTO settings VALUES ('hash seed', ?)", (hash_seed.of_program(),))
         write("COMMIT")  # the reader's connection sees the tables that an older run lacked only from now on
         if is_program:
@@ -344,9 +348,16 @@ class Store:
         return StoredTask(*rows[0]) if rows else None
 
     def ending(self, number: int) -> Ending | None:
-        """Return how a task ended. Raises RunError."""
-        rows = self._rows("SELECT status, log, data FROM endings WHERE task = ?", number)
-        return ending_from_row(*rows[0]) if rows else None
+        """Return how a task ended, with its origin. Raises RunError."""
+        query = """SELECT status, log, data, origin, worker, handle, attempts
+            FROM endings JOIN tasks ON task = number WHERE task = ?"""
+        rows = self._rows(query, number)
+        if not rows:
+            return None
+        status, log, data, origin, worker, handle, attempts = rows[0]
+        end = ending_from_row(status, log, data)
+        end.origin = origin or earlier_origins.origin_of(end, worker, handle, attempts)
+        return end
 
     def left(self) -> list[str]:
         """Return the interface's handles of tasks that have not ended. Raises RunError."""

@@ -27,6 +27,10 @@ LATE = "late"  # the time limit was reached
 REFUSED = "refused"  # the interface could not run it; `error` says why
 STATUSES = (*outcome.STATUSES, LOST, UNREAD, LATE, REFUSED)
 
+# The origins of an ending. Runs save these strings.
+OWN = "own"  # one of the user's own workers
+VOLUNTEER = "volunteer"  # a computer that may be hostile, even if this program trusts it
+
 # The words of pymw_worker's load_function. It runs before arguments are read.
 _FUNCTION_NOT_LOADED = re.compile(r"\bthe function \S+ (cannot be loaded:|needs Python) ")
 
@@ -57,6 +61,8 @@ class Ending:
         advice: the note for its exception, if this computer has a module or program that it lacked.
         is_repaired: whether the next attempt gets what this one lacked: a package, or 64 bits.
         is_provisional: whether it has lacked a module in a shared job, so that no other computer was tried.
+        origin: OWN or VOLUNTEER, which decides how its pickles are read; "" for whatever its interface has.
+            The program sets it, and nothing that a worker sends.
         is_saved: whether it was read from a run.
         is_local: whether it has failed for a reason on this computer, although its result may be whole.
         attempt: the attempt's number (Attempt.report sets it); 0 for the task's present attempt.
@@ -92,6 +98,7 @@ class Ending:
     calls: bytes = b""
     duration: float | None = None
     unsynced: Sequence[str] = ()
+    origin: str = ""
 
     @property
     def is_function_unloadable(self) -> bool:

@@ -53,6 +53,11 @@ class DerivedInterface(OriginalInterface):
         self.given.allow, self.given.trusted = self.allow, self.trusted
         self.given.open(self._relay)
 
+    @property
+    def distrusts_values(self) -> bool:
+        distrusts: bool = self.given.distrusts_values
+        return distrusts
+
     def read(self, data: bytes) -> Any:
         """Read like the interface itself: values may be untrusted."""
         return self.given.read(data)

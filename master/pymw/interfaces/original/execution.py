@@ -13,6 +13,7 @@ from pymw.interfaces.base import Interface
 from pymw.interfaces.original.attempt_members import AttemptMembers, LaterAttempt
 from pymw.interfaces.original.relay import PassedTask, relay_of
 from pymw.interfaces.original.task import PyMW_Task
+from pymw.tasks import ending
 from pymw.tasks.ending import Ending
 
 
@@ -72,7 +73,7 @@ class Execution:
     def is_read_behind(self) -> bool:
         """Whether volunteers have the attempt, although the master would unpickle any value."""
         behind = self.passed and self.passed.relay.interface
-        return bool(behind and behind.on_volunteers and behind is not getattr(self._front, "given", None))
+        return bool(behind and behind.distrusts_values and behind is not getattr(self._front, "given", None))
 
     def give_up(self) -> None:
         """Keep the attempt from being passed on; if it has been, stop it."""
@@ -85,4 +86,5 @@ class Execution:
 def _without_pickles(end: Ending, interface: Interface) -> Ending:
     """Return an ending with the value or exception that the interface has read, and without reports."""
     value, error = results.value_of(end, interface.read)
-    return replace(end, value=value, error=error, data=None, records=b"")
+    refused = end.data if end.status == ending.UNREAD else None  # a run reads it again at its next start
+    return replace(end, value=value, error=error, data=refused, records=b"", origin=ending.VOLUNTEER)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import pickle
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, NamedTuple
 
@@ -36,7 +35,6 @@ class PyMW_Task(AttemptMembers, Future[Any]):
         executable: The function, or the script's path.
         input_data: Its arguments, as they were given.
         _times: The unix times of submission, start and end; 0 before they happen.
-        _read: Turns a script's output into its value.
         _refused: Why its source could not be sent.
         _arguments: On a user's interface, the pair (args, kwargs).
         _unsendable: On a user's interface, why the task can have no files.
@@ -57,7 +55,6 @@ class PyMW_Task(AttemptMembers, Future[Any]):
     _all_files: TaskFiles | None = None  # of its master
     _is_script = False
     _refused: FunctionError | None = None
-    _read: Callable[[bytes], Any] = staticmethod(pickle.loads)
 
     def __init__(
         self, work: UserFunction, bundle: CodeBundle | None, call: Any, options: Options, owner: Owner
@@ -140,7 +137,7 @@ class PyMW_Task(AttemptMembers, Future[Any]):
         return raised
 
     def _script_value(self) -> Any:
-        value, printed = script_output(self.result(), self._read)
+        value, printed = script_output(self.result(), self.owner.reader(self.end))
         if printed:
             self.end.stdout, self.end.stderr = printed
         return value

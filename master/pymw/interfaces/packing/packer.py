@@ -84,6 +84,7 @@ class Packer(Interface):
         self.preparation = interface.preparation
         self.has_runtimes = interface.has_runtimes
         self.on_volunteers = interface.on_volunteers
+        self.allow, self.trusted = interface.allow, interface.trusted
         self._table = interface.job_table
         self._lock = self._table.lock
         self._groups = Groups()
@@ -248,6 +249,10 @@ class Packer(Interface):
 
     def get_available_workers(self) -> list[Any]:
         return self._interface.get_available_workers()
+
+    @property
+    def distrusts_values(self) -> bool:
+        return self._interface.distrusts_values
 
     def read(self, data: bytes) -> Any:
         return self._interface.read(data)

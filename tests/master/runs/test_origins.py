@@ -13,8 +13,7 @@ from pymw.runs import earlier_origins
 from pymw.tasks import ending
 from pymw.tasks.ending import Ending
 
-from tests.master.runs.test_refused import Point, Strangers
-from tests.master.runs.threads import Threads
+from tests.master.runs.threads import Strangers, Threads
 
 pytestmark = pytest.mark.moderate
 
@@ -27,6 +26,11 @@ class Probe:
 
     def __reduce__(self):
         return os.mkdir, (self.folder,)
+
+
+class Point:
+    def __del__(self):
+        """Would run although the program does not call it."""
 
 
 def probe(folder):

@@ -10,7 +10,7 @@ import pytest
 from pymw.results import untrusted_reader
 from pymw.runs import run_status
 
-from tests.master.runs.threads import Threads
+from tests.master.runs.threads import Strangers
 from tests.master.runs.work import Fickle, calls, fickle
 from tests.support.soak import more
 
@@ -26,15 +26,6 @@ def make_point(log):
     with log.open("a", encoding="utf-8") as file:
         file.write("ran,")
     return Point()
-
-
-class Strangers(Threads):
-    def open(self, listener):
-        self._read = untrusted_reader(self.allow)
-        super().open(listener)
-
-    def read(self, data):
-        return self._read(data)
 
 
 def test_a_refused_value_is_read_again_when_its_class_is_allowed(tmp_path, monkeypatch):

@@ -7,6 +7,7 @@ import threading
 import time
 
 from pymw.interfaces.base import Interface, Listener, Task
+from pymw.results import untrusted_reader
 from pymw.tasks import ending
 from pymw.tasks.ending import Ending
 
@@ -84,3 +85,14 @@ class Threads(Interface):
             return Ending(ending.EXCEPTION, pickle.dumps(error), type(error).__name__, str(error), text)
         facts = {"elapsed": str(time.time() - began), "python": "3.11"}
         return Ending(ending.VALUE, value, stdout="said \udc80", stderr="warned", facts=facts)
+
+
+class Strangers(Threads):
+    """Reads its values as those of volunteers."""
+
+    def open(self, listener):
+        self._read = untrusted_reader(self.allow)
+        super().open(listener)
+
+    def read(self, data):
+        return self._read(data)

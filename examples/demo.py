@@ -79,8 +79,8 @@ def _demo(folder: Path, console: Console, running: ExitStack, in_browser: bool) 
     page = f"{url}browser/"
     runtime = f" --runtime {WASI}" if in_browser else ""
 
-    console.rule("1. Create a project: pymw project create lab")
-    Project.create(lab, name="PyMW demo", url=url).close()
+    console.rule(f"1. Create a project: pymw project create lab{' --accounts' if in_browser else ''}")
+    Project.create(lab, name="PyMW demo", url=url, create_accounts=in_browser).close()
     console.print(f"{lab}: a project whose clients reach it at {url}")
 
     if in_browser:

@@ -38,7 +38,7 @@ class LastingProject(pools.Volunteers):
     """A project with the settings of `pymw project create`, and a volunteer with two processors."""
 
     def create(self, url: str) -> Project:
-        _project_command("create", str(self.lab), "--url", url, "--no-accounts")
+        _project_command("create", str(self.lab), "--url", url)
         return Project.open(self.lab)
 
     def serve(self, bench: pools.Bench, port: int) -> subprocess.Popen[bytes]:

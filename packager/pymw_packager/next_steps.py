@@ -92,7 +92,7 @@ def _deploying(build: Build) -> list[str]:
     if not project.exists():
         return [
             f"To deploy {it}, create a project, build with the project's key, and start its server:",
-            _command("pymw", "project", "create", project.path, "--no-accounts"),
+            _command("pymw", "project", "create", project.path, *(["--accounts"] if is_for_browsers else [])),
             _building_into(project, build),
             serve,
         ]

@@ -68,7 +68,7 @@ class Lab:
     def _serve(self, row: Row) -> None:
         url = f"http://127.0.0.1:{free_port()}/pymw/"
         project = [installed("pymw"), "project"]
-        self._commands.output_of("create", [*project, "create", PROJECT, "--no-accounts", "--url", url])
+        self._commands.output_of("create", [*project, "create", PROJECT, "--url", url])
         options = []
         try:
             if sys.platform == "darwin" or self._mac_program:

@@ -92,9 +92,9 @@ def same_app_versions() -> Iterator[None]:
 
 @pytest.fixture
 def project(tmp_path: Path) -> Iterator[Project]:
-    """A project without a server and without applications."""
+    """A project without a server and without applications, which anyone can join."""
     with Project.create(
-        tmp_path / "lab", name="Lab", url="http://127.0.0.1:8080/pymw/", unsigned=True
+        tmp_path / "lab", name="Lab", url="http://127.0.0.1:8080/pymw/", unsigned=True, create_accounts=True
     ) as created:
         yield created
 

@@ -18,7 +18,8 @@ class Site:
 
     def __init__(self, project: Project, browsers: bool = True, **settings: object) -> None:
         self.project = project
-        values = {"name": project.settings.name, "url": project.settings.url, **settings}
+        values = {"name": project.settings.name, "url": project.settings.url}
+        values |= {"create_accounts": project.settings.create_accounts, **settings}
         read = Settings(**values)  # type: ignore[arg-type]
         self.application = Application(Layout(project.folder), read, browsers)
         self._asgi = self.application.asgi()

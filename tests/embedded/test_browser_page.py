@@ -100,7 +100,9 @@ def test_no_page_invites_browsers_that_the_project_would_refuse(invited: Project
     site = Site(invited, create_accounts=False)
     site.sign_in()
     assert "QR code" not in site.get("/pymw/owner/overview").text
-    assert "takes no new browsers" in site.get("/pymw/").text
+    page = site.get("/pymw/").text
+    assert "takes no new browsers" in page and "Help from this browser" not in page
+    assert "This project is closed" in site.get("/pymw/browser/").text
     site.close()
 
 

@@ -70,7 +70,15 @@ def test_where_no_account_can_be_made_the_page_does_not_say_so(project: Project)
     site.close()
     assert "create_account" not in page and "Ask its owner" in page
     assert "Create an account" not in page and "key as the password" in page
-    assert "in two steps" in page and page.count("<h3>") == 2
+    assert "This project is closed" in page and page.count("<h3>") == 2
+    assert not re.search("(?i)take part|can be one of them|class=.button", page)
+
+
+def test_a_closed_project_s_page_says_whom_to_ask(project: Project) -> None:
+    site = Site(project, create_accounts=False, contact="ada@example.org")
+    page = read(site, "/pymw/")
+    site.close()
+    assert 'Ask its owner at <a href="mailto:ada@example.org">ada@example.org</a>' in page
 
 
 @pytest.mark.parametrize(

@@ -312,7 +312,7 @@ class TestStrangers:
     def project(self, tmp_path: Path) -> Iterator[Project]:
         url = "http://127.0.0.1:8080/pymw/"
         about: dict[str, Any] = {"name": "Lab", "url": url, "one_result_per_account": True, "unsigned": True}
-        with Project.create(tmp_path / "lab", **about) as made:
+        with Project.create(tmp_path / "lab", create_accounts=True, **about) as made:
             yield made
 
     def test_an_account_gets_one_result_of_a_workunit(

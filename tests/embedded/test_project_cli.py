@@ -16,6 +16,9 @@ from pathlib import Path
 
 import httpx
 import pytest
+from pymw.boinc.remote.account_key import read_key
+from pymw.cli.main import main
+from pymw.errors import KeyFileError
 from pymw_packager.client_process import free_port
 from pymw_server.cli import project_commands, project_serve
 from pymw_server.embedded import systemd_unit
@@ -42,12 +45,48 @@ def create(folder: Path) -> list[str]:
 def test_create_says_how_to_attach_and_status_shows_the_project(tmp_path: Path) -> None:
     keys = create(tmp_path / "lab")
     with Project.open(tmp_path / "lab") as project:
-        # The first is for programs, which have always taken it from there.
-        assert keys == [project.owner_key(), project.volunteer_key()]
+        assert keys == [project.volunteer_key()]
         assert project.settings.name == "Our lab"
     assert "No computer has attached to the project yet" in run("status", tmp_path / "lab")
     facts = json.loads(run("status", tmp_path / "lab", "--json"))
     assert (facts["name"], facts["counts"]["workunits"], facts["hosts"]) == ("Our lab", 0, [])
+
+
+@pytest.mark.parametrize(
+    ("options", "is_open"), [([], False), (["--no-accounts"], False), (["--accounts"], True)]
+)
+def test_a_new_project_is_closed_unless_its_owner_opens_it(tmp_path, capsys, options, is_open) -> None:
+    assert main(["project", "create", str(tmp_path / "lab"), "--url", "http://127.0.0.1/", *options]) == 0
+    with Project.open(tmp_path / "lab") as project:
+        assert project.settings.create_accounts == is_open
+        assert project.owner_key() not in "".join(capsys.readouterr())
+
+
+def test_a_project_whose_file_does_not_state_the_setting_stays_open(tmp_path: Path) -> None:
+    with Project.create(tmp_path / "lab", name="Lab", url="http://127.0.0.1/") as project:
+        assert not project.settings.create_accounts
+    (tmp_path / "lab" / "pymw_project.toml").write_text(
+        'name = "Lab"\nurl = "http://127.0.0.1/"\n', encoding="utf-8"
+    )
+    with Project.open(tmp_path / "lab") as project:
+        assert project.settings.create_accounts
+
+
+def test_only_the_command_key_prints_the_owner_s_key(project: Project, tmp_path: Path, capsys) -> None:
+    folder, backup = str(project.folder), str(tmp_path / "backup.tar")
+    for command in (
+        ["project", "status", folder, "--computers"],
+        ["project", "status", folder, "--json"],
+        ["project", "accounts", folder, "--json"],
+        ["project", "backup", folder, backup],
+        ["project", "restore", backup, str(tmp_path / "copy")],
+        ["project", "key", folder, "--volunteers"],
+    ):
+        assert main(command) == 0
+    assert project.owner_key() not in "".join(capsys.readouterr())
+    with pytest.raises(KeyFileError, match="takes the path of a file") as mistake:
+        read_key(tmp_path / project.owner_key())
+    assert project.owner_key() not in str(mistake.value)
 
 
 @pytest.mark.skipif(os.name == "nt", reason="for a Unix shell")
@@ -89,7 +128,7 @@ def test_a_person_sees_the_key_for_volunteers_and_not_the_owner_s(
     monkeypatch.setattr(sys.stdout, "isatty", lambda: True)
     options = {"folder": tmp_path / "lab", "url": "http://192.0.2.7/", "name": "", "key": None}
     options["description"] = ""
-    project_commands.create(argparse.Namespace(**options, unsigned=False, no_accounts=False))
+    project_commands.create(argparse.Namespace(**options, unsigned=False, accounts=False))
     output = capsys.readouterr().out
     with Project.open(tmp_path / "lab") as project:
         assert f"--project_attach http://192.0.2.7/ {project.volunteer_key()}\n" in output
@@ -103,12 +142,13 @@ def test_a_person_sees_the_key_for_volunteers_and_not_the_owner_s(
 def test_create_warns_of_the_private_network_of_wsl(tmp_path, monkeypatch, capsys, kernel, warns) -> None:
     monkeypatch.setattr("platform.release", lambda: kernel)
     options = {"folder": tmp_path / "lab", "url": "", "name": "", "key": None, "description": ""}
-    project_commands.create(argparse.Namespace(**options, unsigned=False, no_accounts=False))
+    project_commands.create(argparse.Namespace(**options, unsigned=False, accounts=False))
     assert ("other computers may not reach" in capsys.readouterr().err) == warns
 
 
 def test_keys_are_printed_and_the_owner_s_replaced(tmp_path: Path) -> None:
-    owner, volunteers = create(tmp_path / "lab")
+    (volunteers,) = create(tmp_path / "lab")
+    owner = (tmp_path / "lab" / "keys" / "owner_key").read_text(encoding="utf-8").strip()
     assert run("key", tmp_path / "lab") == f"{owner}\n"
     assert run("key", tmp_path / "lab", "--volunteers") == f"{volunteers}\n"
     new = run("key", tmp_path / "lab", "--new")

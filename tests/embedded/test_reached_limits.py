@@ -44,13 +44,10 @@ def pace(monkeypatch):
 
 @pytest.fixture
 def project(request, tmp_path):
-    """A project as the command creates it: with --no-accounts, unless the test gives settings."""
+    """A project as the command creates it, unless the test gives settings."""
     settings = getattr(request, "param", None)
     if settings is None:
-        assert (
-            main(["project", "create", str(tmp_path / "lab"), "--unsigned", "--no-accounts", "--url", URL])
-            == 0
-        )
+        assert main(["project", "create", str(tmp_path / "lab"), "--unsigned", "--url", URL]) == 0
     else:
         Project.create(tmp_path / "lab", name="Lab", url=URL, unsigned=True, **settings).close()
     with Project.open(tmp_path / "lab") as opened:
@@ -80,7 +77,7 @@ def test_512_processors_of_one_computer_stay_and_get_their_first_jobs_at_once(pr
 
 
 def test_other_projects_keep_the_usual_limits(tmp_path):
-    assert main(["project", "create", str(tmp_path / "public"), "--url", URL]) == 0
+    assert main(["project", "create", str(tmp_path / "public"), "--accounts", "--url", URL]) == 0
     with Project.open(tmp_path / "public") as public:
         assert all(getattr(public.settings, name) == getattr(Settings, name) for name in LIMITS)
 

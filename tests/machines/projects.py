@@ -36,7 +36,7 @@ class Projects:
         """
         project = self._folder / (f"quick-{platform}" if is_quick else platform)
         if not project.exists():
-            command.run("create", project, "--no-accounts", "--url", self.url, seconds=SECONDS)
+            command.run("create", project, "--url", self.url, seconds=SECONDS)
             python = Path(sys.executable)
             build = [python, "-c", QUICK_PACKAGE] if is_quick else [python.with_name("pymw-package")]
             build += ["--platform", platform, "--network"]

@@ -161,7 +161,7 @@ def test_a_build_into_a_project_without_its_key_is_corrected(build):
 
 def test_a_new_project_does_not_take_the_name_of_another_folder(build):
     Path("lab").mkdir()
-    assert "pymw project create lab2 " in build()
+    assert "pymw project create lab2\n" in build()
 
 
 def test_a_stock_server_is_left_to_pymw_setup(build):

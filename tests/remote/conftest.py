@@ -108,6 +108,6 @@ def site(tmp_path_factory: pytest.TempPathFactory, packages: Packages) -> Iterat
 
 @pytest.fixture(scope="module")
 def idle(tmp_path_factory: pytest.TempPathFactory, packages: Packages) -> Iterator[Site]:
-    """A project without volunteers."""
-    with quick(), opened(tmp_path_factory.mktemp("idle"), packages, 0) as made:
+    """A project without volunteers, which anyone can join."""
+    with quick(), opened(tmp_path_factory.mktemp("idle"), packages, 0, create_accounts=True) as made:
         yield made

@@ -14,7 +14,7 @@ pytestmark = pytest.mark.slow
 
 
 def test_a_closed_project_returns_any_value_to_a_master_that_trusts_it(tmp_path, packages, monkeypatch):
-    with quick(), opened(tmp_path, packages, 1, create_accounts=False) as site:
+    with quick(), opened(tmp_path, packages, 1) as site:
         monkeypatch.setenv(VARIABLE, site.key)
         for project in (site.url, site.project.folder):
             with pymw.Master("boinc", project=project, trusted=True) as master:

@@ -33,7 +33,7 @@ examples:
 _DESCRIPTIONS = {
     "create": """\
 Creates a project with its settings and keys in a new directory, and prints how volunteers attach to it.
-If you pipe the output, the first key in it is the owner's. Don't give that one to volunteers.""",
+The project is closed unless you give --accounts: only computers with the volunteers' key can join.""",
     "serve": """\
 Runs the project's server until Ctrl-C or SIGTERM. It builds the app versions (the files that clients download
 to run tasks) in the background: for this computer's platform at once, and for another when the first computer
@@ -172,9 +172,11 @@ def _add_create(actions: Any) -> None:
         help="don't sign tasks; anyone who controls the server can then run code on volunteers' computers",
     )
     create.add_argument(
-        "--no-accounts",
-        action="store_true",
-        help="don't let volunteers create accounts; they can attach only with a key that you give them, "
+        "--accounts",
+        action=argparse.BooleanOptionalAction,
+        default=False,
+        help="let anyone who reaches the server create an account, and get tasks with their data; browsers "
+        "need that. A project without it is closed: computers attach only with a key that you give them, "
         "and the limits suffice for 512 processors behind one IP address",
     )
 

@@ -17,6 +17,7 @@ from pymw_packager.plurals import counted
 from pymw_server.cli import attaching
 from pymw_server.embedded import backup as backups
 from pymw_server.embedded.administration import Administration
+from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project, existing_project
 from pymw_server.embedded.settings import limits_for
 
@@ -29,9 +30,9 @@ def create(options: argparse.Namespace) -> int:
     """Create a project."""
     url = options.url or f"http://{own_address()}:8080/pymw/"
     name = options.name or options.folder.absolute().name
-    settings: dict[str, object] = {"name": name, "url": url, "create_accounts": not options.no_accounts}
+    settings: dict[str, object] = {"name": name, "url": url, "create_accounts": options.accounts}
     settings |= {"description": options.description, "keep_batches": _KEPT_DAYS, "keep_computers": _KEPT_DAYS}
-    if options.no_accounts:
+    if not options.accounts:
         settings |= limits_for(_OWN_PROCESSORS)
     with Project.create(options.folder, options.key, unsigned=options.unsigned, **settings) as project:
         if sys.stdout.isatty():
@@ -53,17 +54,28 @@ def _say_next_step(project: Project, folder: Path) -> None:
     print("While the server runs, other computers that have BOINC attach with:")
     print(f"\n    boinccmd --project_attach {project.settings.url} {project.volunteer_key()}\n")
     print(attaching.on_other_systems(project.settings.url, project.volunteer_key()))
+    print(f"\n{_who_can_join(project)}")
+
+
+def _who_can_join(project: Project) -> str:
+    if project.settings.create_accounts:
+        return "Anyone who reaches the server can create an account, and get your tasks with their data."
+    return (
+        "The project is closed, so only computers with that key can join. To let in anyone, and browsers, "
+        f"set create_accounts = true in {Layout(project.folder).settings}"
+    )
 
 
 def _print_for_scripts(project: Project) -> None:
-    """Print all commands for a new project. Scripts read them by the words before the colon."""
+    """Print all commands for a new project. Scripts read them by the words before the colon.
+
+    The owner's key is not among them, because such output ends up in logs.
+    """
     print(f"{project.folder}: the project {project.settings.name}")
     print(f"serve it with: pymw project serve {typed(project.folder)}")
     print(f"to choose platforms yourself, first package with: {project.packaging_command()}")
     print("  (you rarely need that: serve builds for each platform that you have not built yourself)")
     attach = f"boinccmd --project_attach {project.settings.url}"
-    # Scripts written for earlier versions read their key from the first line of this form.
-    print(f"your own computers attach with your secret key: {attach} {project.owner_key()}")
     print(f"start the server first; then volunteers attach with: {attach} {project.volunteer_key()}")
     print(f"your programs on other computers need your own key: pymw project key {typed(project.folder)}")
 

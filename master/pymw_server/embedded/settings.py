@@ -18,6 +18,8 @@ from urllib.parse import urlsplit
 from pymw.errors import ProjectError
 from pymw.system import files
 
+from pymw_server.embedded import earlier_settings
+
 if sys.version_info >= (3, 11):
     import tomllib
 else:
@@ -110,8 +112,9 @@ class Settings:
         contact: The web page shows this e-mail address or URL for questions.
         show_account_names: If true, the web page shows the account's name beside each of the top computers.
         unsigned: If true, the project accepts app versions that run unsigned tasks.
-        create_accounts: If true, anyone can create an account. If false, new volunteers need the key that
-            `pymw project key DIR --volunteers` prints.
+        create_accounts: If true, anyone who reaches the server can create an account, and get tasks with
+            their data. If false, new volunteers need the key that `pymw project key DIR --volunteers` prints.
+            Keep this line: a file without it means true.
         one_result_per_account: If true, the copies of a task go to different accounts, not only to different
             computers. Use it if strangers check each other's results, but not if they share one key.
         next_rpc_delay: An idle client asks for work again after this many seconds. A lower value starts tasks
@@ -152,7 +155,7 @@ class Settings:
     contact: str = ""
     show_account_names: bool = False
     unsigned: bool = False
-    create_accounts: bool = True
+    create_accounts: bool = False
     one_result_per_account: bool = False
     next_rpc_delay: float = 5.0
     max_idle_delay: float = 300.0
@@ -293,7 +296,7 @@ def read(path: Path) -> Settings:
                 known = ", ".join(fields)
                 raise WrongSetting(name, f"unknown setting {name!r}; known settings: {known}")
             _check_type(name, value, str(fields[name].type))
-        return Settings(**values)
+        return Settings(**earlier_settings.UNSTATED | values)
     except TypeError as error:
         raise ProjectError(f"{path} needs the settings name and url") from error
     except WrongSetting as error:

@@ -90,7 +90,7 @@ return seen;
 def lab(wasi_runtime: Path, packages: Packages, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
     """A project whose stays outlast any test, so that no test meets the end of one by chance."""
     folder = tmp_path_factory.mktemp("browser_stays")
-    with opened(folder, packages, signed=True, stay_seconds=3600) as created:
+    with opened(folder, packages, signed=True, stay_seconds=3600, create_accounts=True) as created:
         add_versions(created, packages, BROWSER)
         yield created
 

@@ -73,7 +73,7 @@ def lab(
     boinc_client: None, wasi_runtime: Path, packages: Packages, tmp_path_factory: pytest.TempPathFactory
 ) -> Iterator[Lab]:
     """A project whose volunteers run signed tasks only, in the wasi runtime."""
-    with opened(tmp_path_factory.mktemp("browsers"), packages, signed=True) as created:
+    with opened(tmp_path_factory.mktemp("browsers"), packages, signed=True, create_accounts=True) as created:
         add_versions(created, packages, LINUX, BROWSER)
         yield created
 
@@ -290,7 +290,9 @@ def test_a_page_joins_a_project_that_was_made_anew(browser: Browser, tmp_path: P
         browser.open(page)
         browser.script(JOIN)
         for name in ("rehearsal", "lesson"):
-            with Project.create(tmp_path / name, name=name, url=url, unsigned=True) as project:
+            with Project.create(
+                tmp_path / name, name=name, url=url, unsigned=True, create_accounts=True
+            ) as project:
                 anew = Lab(project, Server(project.folder, port), tmp_path)
                 anew.server.start()
                 try:
@@ -356,7 +358,7 @@ def solve(size: int) -> tuple[float, bytes]:
 def test_one_command_lets_browsers_compute_with_numpy(browser: Browser, tmp_path: Path) -> None:
     port, folder = free_port(), tmp_path / "lab"
     page = f"http://127.0.0.1:{port}/pymw/browser/"
-    create = ["create", str(folder), "--url", page.removesuffix("browser/")]
+    create = ["create", str(folder), "--accounts", "--url", page.removesuffix("browser/")]
     assert main(["project", *create, "--description", 'Floods & "rain"']) == 0
     server = Server(folder, port, "--browser", builds=True)
     server.start()
@@ -379,7 +381,11 @@ def test_one_command_lets_browsers_compute_with_numpy(browser: Browser, tmp_path
 @only_soaking("two more browsers are started")
 def test_numpy_computes_the_same_bits_in_all_browsers(packages: Packages, tmp_path: Path) -> None:
     version = packages.get(BROWSER, "none", runtime="wasi", runtime_packages=("numpy",))
-    with opened(tmp_path, packages, version=version) as lab, chromium() as one, firefox() as other:
+    with (
+        opened(tmp_path, packages, version=version, create_accounts=True) as lab,
+        chromium() as one,
+        firefox() as other,
+    ):
         interface = BOINCInterface(lab.project.folder)
         interface.set_boinc_args(target_nresults=2, min_quorum=2)
         with pymw.Master(interface, runtime="wasi") as master:

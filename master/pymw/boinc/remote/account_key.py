@@ -78,6 +78,8 @@ def where_to_get(is_embedded: bool) -> str:
 
 def read_key(path: Path) -> AccountKey:
     """Read a file with an account key. Raises KeyFileError, for example if other users can read the file."""
+    if _KEY.fullmatch(path.name.strip().lower()) and not path.exists():  # the usual message would show it
+        raise KeyFileError(f"account= takes the path of a file: put the key into one, or into {VARIABLE}")
     with files.error_context(path, "read", kind=KeyFileError), path.open("rb") as file:
         mode = os.fstat(file.fileno()).st_mode
         content = file.read(_LARGEST)

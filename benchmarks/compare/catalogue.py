@@ -12,6 +12,7 @@ RELEASES = {
     "1.8.0": "7184c7c5bb2feb70941473909fc5db74522666be",
     "1.9.0": "c46dc655ae07608bce0aa9316bfc343120b2116f",
     "1.10.0": "d613c35ca1fdae524af531e54a52bef5b2ed490e",
+    "1.11.0": "427656990564b8eb82ca91d1083fae2fba0b2945",
 }
 
 # These also run on a real client. They need no packages, which would have to be downloaded.
@@ -31,7 +32,7 @@ ON_CLIENT = (
 
 
 class NeededCost(NamedTuple):
-    """A cost that a right value or a safe file needs. The changelog has it, too.
+    """A cost that a right value or a safe file needs.
 
     Attributes:
         since: The first release that has it. The program must not become dearer than that or a later one.

@@ -1,17 +1,22 @@
-"""An upgrade from PyMW 1.1.0 with tasks in flight, on a real BOINC server that has not had PyMW yet."""
+"""An upgrade from PyMW 1.11.0 with tasks in flight, on a real BOINC server that has not had PyMW yet."""
 
 from __future__ import annotations
 
+import subprocess
+import sys
+from collections.abc import Mapping
 from pathlib import Path
 
+import pymw
 import pytest
-from pymw_server.stock import plan_classes, variants
+from pymw_packager.names import release_of
+from pymw_packager.releases import CURRENT
+from pymw_server.stock import outdated_versions, tools
 
-from tests.layers.index import as_only_index
 from tests.stock import real_server
 from tests.stock.real_conformance import needs_server
-from tests.stock.real_neighbour import LONG, example_application, opened, output_of, started
-from tests.support.chroot import Chroot
+from tests.stock.real_neighbour import LONG, opened, output_of, started
+from tests.stock.real_server import RealServer
 
 _PROJECT = real_server.wanted()
 pytestmark = [
@@ -22,63 +27,78 @@ pytestmark = [
     pytest.mark.timeout(3 * LONG),
 ]
 
-RELEASE = "5fd31074"
-# It submits its last task after the upgrade, with the variants that it believes to have written.
+RELEASE = "42765699"
 PROGRAM = """
-import os, sys, time, pymw
+import sys, time, pymw
 
-def version(seconds, name):
-    import importlib, time
-    time.sleep(seconds)
-    return importlib.import_module(name).__name__
+def nap(number):
+    time.sleep(0 if number else 60)
+    return number
 
 if __name__ == "__main__":
-    project, package, upgraded = sys.argv[1:]
-    with pymw.Master("boinc", project=project) as master:
-        layered = master.options(packages=[package] if package == "fitter" else [])
-        futures = [master.submit(version, 30, "json") for _ in range(3)]
-        futures += [layered.submit(version, 5, package) for _ in range(6)]
-        while not os.path.exists(upgraded):
-            time.sleep(0.2)
-        futures.append(layered.submit(version, 0, package))
+    with pymw.Master("boinc", project=sys.argv[1], run=sys.argv[2], environment=False) as master:
+        futures = [master.submit(nap, number) for number in range(4)]
         print(*(future.result() for future in futures))
 """
-_IN_FLIGHT = """
-SELECT COUNT(*), COALESCE(SUM(r.server_state = 4), 0) FROM result r JOIN app a ON a.id = r.appid
-WHERE a.name = 'pymw'"""
+_PACKAGE = "import sys; from pymw_packager.cli import main; sys.exit(main())"
+_RESULTS = """
+SELECT r.server_state, v.version_num FROM result r LEFT JOIN app_version v ON v.id = r.app_version_id
+ORDER BY r.workunitid"""
 
 
-def test_tasks_in_flight_survive_and_the_variants_go(
-    tmp_path_factory: pytest.TempPathFactory, tmp_path: Path, chroot: Chroot, monkeypatch: pytest.MonkeyPatch
+def test_tasks_in_flight_survive_and_old_workers_get_no_new_job(
+    tmp_path_factory: pytest.TempPathFactory, tmp_path: Path
 ) -> None:
-    as_only_index(tmp_path, monkeypatch).add("fitter")
-    (tmp_path / "program.py").write_text(PROGRAM)
+    program = tmp_path / "program.py"
+    program.write_text(PROGRAM)
     with opened(tmp_path_factory) as server:
         release = real_server.environment_of(RELEASE, tmp_path)
-        project = server.home.folder
-        assert not server.home.facts.exists(), "this test needs a project without PyMW"
-        # What 1.1.0 asks of an owner with other applications.
-        plan_classes.add(project, {})
-        config = project / "config.xml"
-        config.write_text(config.read_text().replace("<config>", "<config><prefer_primary_platform/>"))
+        project, places = server.home.folder, (server.home.folder, server.home.master_url)
         server.install(*server.options, release=release)
-        package = "fitter" if variants.are_offered(server.home) else "os"
-        server.start_clients(1)
-        server.start_32_bit_client(chroot)
-        arguments = project, package, tmp_path / "upgraded"
-        with (
-            example_application(server),
-            started(tmp_path / "program.py", *arguments, environment=release) as old,
-        ):
+        assert_refused(places)
 
-            def are_in_flight() -> bool:
-                ((results, running),) = server.database.rows(_IN_FLIGHT)
-                return bool(results == 9 and running)
-
-            server.wait_for(are_in_flight, LONG, "tasks in flight")
-            assert bool(variants.folders(server.home)) == (package == "fitter")
-            server.setup("--upgrade", *server.options)
-            (tmp_path / "upgraded").touch()
-            assert output_of(old).split() == ["json"] * 3 + [package] * 7
-        assert not variants.are_present(server.home)
+        arguments = project, tmp_path / "run"
+        with started(program, *arguments, environment=release):
+            server.wait_for(lambda: len(server.database.rows(_RESULTS)) == 4, LONG, "the jobs")
+            server.start_clients(1)
+            slots = server.folder / "client0"
+            server.wait_for(lambda: any(slots.glob("**/slots/*/pymw_*")), LONG, "a running task")
+        server.setup("--upgrade", *server.options)
+        assert server.database.rows(_RESULTS)[0] == (4, 100), "the long task still runs"
+        with started(program, *arguments) as continued:
+            assert output_of(continued) == "0 1 2 3"
+        results = server.database.rows(_RESULTS)
+        assert len(results) == 4 and (results[0], results[-1]) == ((5, 100), (5, 101))
         assert "FAULT" not in server.check()
+
+        # The client can also run the version for 32 bits.
+        publish_old_version(server, release)
+        for place in places:
+            with pymw.Master("boinc", project=place, environment=False) as master:
+                future = master.submit(abs, -1)
+                assert future.result(LONG) == 1
+            assert release_of([future.log["worker"]]) == CURRENT
+        assert "version 1.50 of pymw for x86_64-pc-linux-gnu is from a PyMW before 2.0" in server.check()
+        server.setup("--upgrade")
+        assert "FAULT" not in server.check()
+
+
+def assert_refused(places: tuple[object, ...]) -> None:
+    for place in places:
+        with (
+            pytest.raises(pymw.errors.PyMWError, match=r"pymw_setup .*--upgrade.* --restart"),
+            pymw.Master("boinc", project=place, environment=False) as master,
+        ):
+            master.submit(abs, -1).result(60)
+
+
+def publish_old_version(server: RealServer, release: Mapping[str, str]) -> None:
+    """Add an app version of the earlier release with BOINC's own tool, and wait until it is blocked."""
+    options = [*server.options, "--app-version", "1.50", "--output", str(server.home.folder / "apps")]
+    subprocess.run([sys.executable, "-c", _PACKAGE, *options], env=release, check=True, timeout=LONG)
+    tools.run(server.home.folder, "update_versions", "--noconfirm")
+
+    def is_blocked() -> bool:
+        return any(each.is_blocked for each in outdated_versions.read(server.database) if each.number == 150)
+
+    server.wait_for(is_blocked, 60, "the block")

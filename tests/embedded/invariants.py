@@ -14,12 +14,12 @@ _ITS_RESULTS = "FROM result WHERE result.workunit = workunit.id"
 # Each promise, with a query for the rows that break it.
 _BREACHES = {
     "no computer has two attempts at a workunit; one that was moved, damaged or useful is none": """
-        SELECT workunit, host FROM result WHERE host IS NOT NULL AND role != 'moved' AND cause != 'damaged'
-            AND delivered_work IS NULL
+        SELECT workunit, host FROM result WHERE host IS NOT NULL AND role != 'moved'
+            AND cause NOT IN ('damaged', 'emptied') AND delivered_work IS NULL
         GROUP BY workunit, host HAVING count(*) > 1""",
     "a node with a script's computer has only one attempt at a workunit whose results must agree": """
         SELECT workunit, domain_name FROM result JOIN host ON host.id = result.host
-        WHERE role != 'moved' AND cause != 'damaged' AND instr(cpid, 'pymw-')
+        WHERE role != 'moved' AND cause NOT IN ('damaged', 'emptied') AND instr(cpid, 'pymw-')
             AND (SELECT min_quorum > 1 FROM workunit WHERE id = result.workunit)
         GROUP BY workunit, domain_name HAVING count(*) > 1""",
     "a computer that has left holds nothing": f"""

@@ -9,6 +9,9 @@ from types import SimpleNamespace
 
 import pymw
 import pytest
+from pymw.boinc.protocol.backend import Job, NotStaged
+from pymw.boinc.protocol.job_defaults import Demand
+from pymw.boinc.remote.account_key import VARIABLE
 from pymw.boinc.remote.backend import RemoteBackend
 from pymw.boinc.remote.rpc import Rpc
 from pymw.interfaces.boinc.blobs import StagedBlobs
@@ -19,6 +22,7 @@ from pymw_server.embedded.records import input_files
 from pymw_worker.formats import container
 
 from tests.master.interfaces.tasks import SOON
+from tests.remote.conftest import opened
 from tests.support.soak import more
 from tests.support.waiting import wait_for
 
@@ -265,3 +269,10 @@ def test_volunteers_keep_data_longer_that_a_program_keeps_using(monkeypatch):
         )
         lifetimes.append(staged.stage(file_of(1, 100), "batch_1", "").lifetime)
     assert lifetimes == [900, 900, 3600, 230_400, 14 * 86_400]
+
+
+def test_a_project_says_by_a_number_that_it_lacks_an_input_file(tmp_path, packages, monkeypatch):
+    with opened(tmp_path, packages, 0) as site:
+        monkeypatch.setenv(VARIABLE, site.key)
+        with closing(RemoteBackend(site.url)) as backend, pytest.raises(NotStaged):
+            backend.submit([Job("pymw_a_0", "removed_meanwhile", b"x", "", Demand())], "pymw_a")

@@ -1,6 +1,8 @@
 """A job of a run goes on with its next call after one has crashed, unless the computer may be the cause."""
 
 import pytest
+from pymw.boinc.protocol import endings
+from pymw.boinc.protocol.backend import FinishedJob
 from pymw_worker.boinc import exit_codes
 from pymw_worker.formats import bundle
 from pymw_worker.wrappers import calls
@@ -49,3 +51,7 @@ def test_otherwise_the_job_fails_so_that_another_computer_gets_it(jobs, actions,
     job = job_of(jobs, actions, survives)
     assert job.run() == exit_codes.CHILD_FAILED
     assert job.outcome().message.endswith(f"(in call {last} of this job)")
+    assert job.outcome().details == job.log().facts["details"] == f"call={last}"
+    end = endings.ending_of(FinishedJob("job", exit_status=exit_codes.CHILD_FAILED, stderr=job.stderr()), 100)
+    end.message = "any words"
+    assert end.details == f"call={last}"

@@ -50,9 +50,11 @@ def error_after(job: Job, *options: str) -> errors.TaskError:
 def test_what_loading_raised_has_its_kind_whatever_the_task_prints(
     jobs: Jobs, before: str, source: str, kind: type[errors.TaskError]
 ) -> None:
-    error = error_after(jobs(f"{before}{source}\ndef task():\n    pass\n"))
+    job = jobs(f"{before}{source}\ndef task():\n    pass\n")
+    error = error_after(job)
     assert type(error) is kind
     assert "the last computer said: the function task cannot be loaded: " in str(error)
+    assert "\npymw details: function\n" in job.stderr()
 
 
 def test_what_the_program_itself_raises_is_a_result_as_other_computers_would_raise_it(jobs: Jobs) -> None:
@@ -79,27 +81,6 @@ def test_what_no_trusted_key_has_signed_is_refused_and_damage_is_not(jobs: Jobs)
     job = jobs("")
     job.path("pymw_bundle").write_bytes(b"PYMW 1 bundle\n")
     assert type(error_after(job, *trust)) is errors.LoadError
-
-
-@pytest.mark.parametrize(
-    ("message", "kind"),
-    [
-        (
-            "pymw launcher: failed to find a Python (3.8 or newer) in PATH",
-            errors.VersionMismatch,
-        ),
-        ("the function f needs Python 3.11, this is Python 3.9", errors.VersionMismatch),
-        ("the function f needs the module numpy, which Python 3.9 cannot import", errors.ModuleMissing),
-        ("the function f cannot be loaded: ImportError: cannot import name g", errors.ModuleMissing),
-        ("the code bundle is not signed, and this application runs signed code alone", errors.Refused),
-        ("the data file a would replace a file of the code bundle", errors.Refused),
-        ("the function f cannot be loaded: RuntimeError: failed to find licence file", errors.LoadError),
-        ("pymw launcher: failed to find the worker archive a.zip; reset the project", errors.LoadError),
-    ],
-)
-def test_app_versions_that_state_no_kind_are_understood(message: str, kind: type[errors.TaskError]) -> None:
-    old = f"2026-11-25 13:15:39 (42): {message}\n--- the task's stderr ---\nthe code bundle is not signed\n"
-    assert type(error_of(old)) is kind
 
 
 def test_the_last_computer_counts() -> None:

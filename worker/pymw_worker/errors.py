@@ -38,14 +38,17 @@ class Unloadable(Exception):
         BUSY: the computer has lacked memory, disk space or the like at several starts.
         UNSHARED: the computer cannot run this program's tasks with the option shared_disk.
         OTHER: any other reason.
+
+    Its `details` are those of formats/details.py.
     """
 
     PYTHON, MODULE, UNTRUSTED, PROGRAM, OTHER = "python", "module", "untrusted", "program", ""
     DAMAGED, INSTALLATION, BUSY, UNSHARED = "damaged", "installation", "busy", "unshared"
 
-    def __init__(self, message, kind=OTHER):
+    def __init__(self, message, kind=OTHER, details=""):
         Exception.__init__(self, message)
         self.kind = kind
+        self.details = details
 
 
 class Untrusted(Unloadable):

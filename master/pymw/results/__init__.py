@@ -11,7 +11,7 @@ from functools import cached_property
 from typing import Any
 
 from pymw_worker import text
-from pymw_worker.formats import outcome
+from pymw_worker.formats import details, outcome
 from pymw_worker.pickling import raised
 
 from pymw import errors
@@ -49,8 +49,6 @@ _UNLOADABLE: dict[str, tuple[type[errors.TaskError], str]] = {
     "damaged": (errors.LoadError, "check that computer's disk, and reset the project in its BOINC Manager"),
     "module": (errors.ModuleMissing, "name it in packages= (your own in modules=), or install it there"),
 }
-
-_OF_RUNTIME = "the wasi runtime "
 
 
 class _Unpickler(pickle.Unpickler):
@@ -184,7 +182,7 @@ def failure(end: Ending) -> errors.TaskError:
         remedy = missing_names.remedy_for_standard_module(end.message) or remedy
     if end.type == outcome.BAD_FILES:
         remedy = ""
-    if end.message.startswith(_OF_RUNTIME):  # which has the same everywhere
+    if details.RUNTIME in end.details.split():  # which has the same everywhere
         remedy = ""
     return kind(f"{end.message}; {remedy}" if remedy else end.message)
 

@@ -12,7 +12,9 @@ from typing import Any
 
 from pymw_packager.warn_once import WarnOnce
 from pymw_worker.formats import outcome
+from pymw_worker.formats.details import FACT, FUNCTION
 
+from pymw.tasks import earlier_messages
 from pymw.tasks.findings import Findings
 
 VALUE: str = outcome.VALUE
@@ -30,9 +32,6 @@ STATUSES = (*outcome.STATUSES, LOST, UNREAD, LATE, REFUSED)
 # The origins of an ending. Runs save these strings.
 OWN = "own"  # one of the user's own workers
 VOLUNTEER = "volunteer"  # a computer that may be hostile, even if this program trusts it
-
-# The words of pymw_worker's load_function. It runs before arguments are read.
-_FUNCTION_NOT_LOADED = re.compile(r"\bthe function \S+ (cannot be loaded:|needs Python) ")
 
 # The first line of a project's report on a job without a result (boinc/protocol/endings.py, `describe`).
 _REPORT_OF_PROJECT = re.compile(r"\S+ on computer \d+: [\w ]+, exit status ")
@@ -101,9 +100,14 @@ class Ending:
     origin: str = ""
 
     @property
+    def details(self) -> str:
+        """The codes of its failure (pymw_worker/formats/details.py)."""
+        return self.facts.get(FACT) or earlier_messages.details_of(self.message or "")
+
+    @property
     def is_function_unloadable(self) -> bool:
         """Whether the function itself could not be loaded, so that other arguments would not help."""
-        return self.status == UNLOADABLE and _FUNCTION_NOT_LOADED.search(self.message) is not None
+        return self.status == UNLOADABLE and FUNCTION in self.details.split()
 
     @property
     def printed_stderr(self) -> str:

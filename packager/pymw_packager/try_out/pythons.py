@@ -28,7 +28,7 @@ from pymw_packager.try_out.task import TaskRun
 
 EMBEDDED, SYSTEM, RUNTIME = "embedded", "system", "runtime"
 _NO_PACKAGES = BuiltIn({}, set())
-_NO_PYTHON = "failed to find a Python"  # the launcher's words
+_NO_PYTHON = "pymw unloadable: python"  # the launcher's last line (docs/contributors/worker.md)
 
 
 @dataclass(frozen=True)

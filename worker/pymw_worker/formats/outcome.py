@@ -5,6 +5,7 @@ import re
 from pymw_worker import text
 from pymw_worker.errors import FormatError
 from pymw_worker.formats import container
+from pymw_worker.formats.details import FACT as _DETAILS
 
 KIND = "result"
 
@@ -51,10 +52,19 @@ class Outcome(object):
         exception_bytes: the pickle of the exception, for EXCEPTION, if it has one; otherwise None.
         agreement: that of the arguments.
         files: the digest of the output files (outputs.py); "" if none were asked for.
+        details: of a failure (details.py).
     """
 
     def __init__(
-        self, status, type="", message="", value_bytes=None, exception_bytes=None, agreement="", files=""
+        self,
+        status,
+        type="",
+        message="",
+        value_bytes=None,
+        exception_bytes=None,
+        agreement="",
+        files="",
+        details="",
     ):
         self.status = status
         self.type = type
@@ -63,9 +73,20 @@ class Outcome(object):
         self.exception_bytes = exception_bytes
         self.agreement = agreement
         self.files = files
+        self.details = details
 
 
-def write(path, status, type="", message="", value_bytes=None, exception_bytes=None, agreement="", files=""):
+def write(
+    path,
+    status,
+    type="",
+    message="",
+    value_bytes=None,
+    exception_bytes=None,
+    agreement="",
+    files="",
+    details="",
+):
     """Write a result file durably; the arguments are Outcome's. Raises OSError or IOError."""
     facts = {"status": status}
     if type:
@@ -77,6 +98,8 @@ def write(path, status, type="", message="", value_bytes=None, exception_bytes=N
         facts[AGREEMENT] = agreement
     if files:
         facts[_FILES] = files
+    if details:
+        facts[_DETAILS] = details
     members = {}
     if value_bytes is not None:
         members["value"] = value_bytes
@@ -90,9 +113,9 @@ def _shortened(words):
     return text.to_text(words)[:MAX_MESSAGE]
 
 
-def write_died(path, message):
+def write_died(path, message, details=""):
     """Write the result of a task whose process ended without an outcome; `message` says how."""
-    write(path, DIED, message=message)
+    write(path, DIED, message=message, details=details)
 
 
 def read(source, limit=None):
@@ -144,4 +167,5 @@ def _head_of(box):
         box.facts.get("message", ""),
         agreement=box.facts.get(AGREEMENT, ""),
         files=str(box.facts.get(_FILES, "")),
+        details=box.facts.get(_DETAILS, ""),
     )

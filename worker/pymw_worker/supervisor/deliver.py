@@ -7,7 +7,7 @@ import time
 from pymw_worker import names, outputs
 from pymw_worker.boinc import exit_codes
 from pymw_worker.errors import FormatError, Unloadable
-from pymw_worker.formats import log, missing_list, outcome, parts
+from pymw_worker.formats import details, log, missing_list, outcome, parts
 from pymw_worker.supervisor import environment, process
 from pymw_worker.system import durable
 from pymw_worker.system.stderr import say, say_unloadable, write
@@ -20,7 +20,7 @@ MAX_QUOTED = 60 << 10
 # Characters of the lines about missing files. The master reads only the end of a failed job's stderr.
 _MAX_MISSED = 1200
 
-# Ends the message about a process that has died. The master then sends the job's other calls out again.
+# Ends the message about a process that has died.
 IN_CALL = " (in call %d of this job)"
 
 _NOTHING = ("".encode("ascii"), 0)
@@ -73,7 +73,7 @@ def settle(path, status, description, max_result, call=0):
     if message:
         if call:
             message += IN_CALL % call
-        outcome.write_died(path, message)
+        outcome.write_died(path, message, details.of_call(call))
         return outcome.DIED
     if max_result is not None and os.path.getsize(path) > max_result:
         message = "the result has %d bytes; at most %d are allowed" % (os.path.getsize(path), max_result)
@@ -115,6 +115,8 @@ def deliver(workspace, result, log_path, files, run, sends_files=False):
     facts["stderr-cut"] = "%d" % cut
     if run.left and delivered.files in ("", outputs.NOTHING):
         facts["left"] = "\n".join(run.left)
+    if delivered.details:
+        facts[details.FACT] = delivered.details
     facts.update(_call_time(workspace, run))
     log.write(
         log_path,
@@ -167,6 +169,8 @@ def explain(workspace, delivered, run):
         lacking = missing_list.read(workspace.path(names.LACKS))
         if lacking:
             write("%s%s\n" % (missing_list.LINE, lacking))
+        if delivered.details:
+            write("%s%s\n" % (details.LINE, delivered.details))
     stopped = _stopped(workspace)
     if stopped:
         write("%s%s\n" % (self_check.LINE, stopped))

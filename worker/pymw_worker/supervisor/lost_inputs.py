@@ -12,10 +12,9 @@ import sys
 
 from pymw_worker import names
 from pymw_worker.errors import Unloadable
+from pymw_worker.formats import details
 from pymw_worker.system import paths
 
-# An embedded server excuses failures with these words. App versions outlive releases, so they never change.
-POWER_FAILURE = "as after a power failure"
 _BLANK = "\0".encode("ascii")
 
 
@@ -31,8 +30,8 @@ def refusal(slot, options):
     # A data file may be a copy instead of a link, and may be empty by right.
     for name in inputs + [options.result, options.log]:
         if not slot.is_of_guest and _is_blank(slot.path(name)):
-            reason = "the client's link %s is empty, %s" % (paths.to_text(name), POWER_FAILURE)
-            return Unloadable(reason, Unloadable.DAMAGED)
+            reason = "the client's link %s is empty, as after a power failure" % paths.to_text(name)
+            return Unloadable(reason, Unloadable.DAMAGED, details.EMPTY_LINK)
     inputs += [source for _, source in options.data]
     for name in inputs:
         path = slot.resolve(name)

@@ -32,7 +32,7 @@ from pymw_worker import names, outputs
 from pymw_worker.boinc import client as clients
 from pymw_worker.boinc import exit_codes
 from pymw_worker.errors import Unloadable
-from pymw_worker.formats import outcome, parts
+from pymw_worker.formats import details, outcome, parts
 from pymw_worker.posix import memory_watch
 from pymw_worker.posix.leftovers import Leftovers
 from pymw_worker.supervisor import (
@@ -218,6 +218,7 @@ class Supervisor(object):
             outcome.UNLOADABLE,
             type=refusal.kind,
             message=message_of(refusal),
+            details=refusal.details,
         )
         return self._finish(deliver.RunFacts("was not started", self._workspace.state))
 
@@ -393,8 +394,8 @@ class Supervisor(object):
         call = deliver.running_call(self._workspace)
         message = "the task's process %s%s" % (how, deliver.IN_CALL % call if call else "")
         if step == kills.FAIL:
-            return self._conclude_stopped("", message, how, outcome.MEMORY)
-        return self._conclude_stopped(self._kills.kind, message, how, outcome.UNLOADABLE)
+            return self._conclude_stopped("", message, how, outcome.MEMORY, call)
+        return self._conclude_stopped(self._kills.kind, message, how, outcome.UNLOADABLE, call)
 
     def _has_unpacked(self):
         """Return whether the process that has ended has made the task's layers ready."""
@@ -703,15 +704,17 @@ class Supervisor(object):
         layers = self._layers.chosen
         return status == 0 and bool(layers) and bool(self._python or layers.command())
 
-    def _conclude_stopped(self, limit, message, how, status=outcome.UNRETURNABLE):
+    def _conclude_stopped(self, limit, message, how, status=outcome.UNRETURNABLE, call=0):
         """Deliver the outcome of a task that was stopped, as at one of its limits; return the exit code.
 
         Args:
             limit, message: the outcome's type and message, which are the same on all computers.
             how: its process has ended, for the log.
             status: of the outcome.
+            call: what deliver.running_call returns.
         """
-        outcome.write(self._workspace.path(names.OUTCOME), status, type=limit, message=message)
+        path = self._workspace.path(names.OUTCOME)
+        outcome.write(path, status, type=limit, message=message, details=details.of_call(call))
         stdout, stderr = self._output()
         self._remember(self._cpu())
         return self._finish(deliver.RunFacts(how, self._workspace.state, stdout, stderr))

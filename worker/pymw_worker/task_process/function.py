@@ -7,7 +7,7 @@ import types
 
 from pymw_worker import names, text
 from pymw_worker.errors import FormatError, ModuleMissing, Unloadable
-from pymw_worker.formats import bundle
+from pymw_worker.formats import bundle, details
 from pymw_worker.system import durable, paths
 from pymw_worker.task_process import in_wasi, isolation, leaving, left_files, lookups, shared_disk
 from pymw_worker.task_process.loading import Loader
@@ -185,6 +185,7 @@ def check(code):
             "the function %s needs Python %s, this is Python %d.%d"
             % ((code.entry, code.python) + tuple(sys.version_info[:2])),
             Unloadable.PYTHON,
+            details.FUNCTION,
         )
 
 
@@ -196,9 +197,14 @@ def load_function(code, loader, main):
     Args:
         loader: the Loader of main, the dictionary of the program's __main__.
     """
-    if code.form == bundle.PICKLE:
-        return guarded("the function " + code.entry, _load_pickle, code, loader, main)
-    return guarded("the function " + code.entry, _load_source, code, main)
+    try:
+        if code.form == bundle.PICKLE:
+            return guarded("the function " + code.entry, _load_pickle, code, loader, main)
+        return guarded("the function " + code.entry, _load_source, code, main)
+    except Unloadable:
+        error = sys.exc_info()[1]
+        error.details = error.details or details.FUNCTION
+        raise
 
 
 def _load_pickle(code, loader, main):

@@ -6,6 +6,7 @@ import sys
 
 from pymw_worker import text
 from pymw_worker.errors import Unloadable
+from pymw_worker.formats import details
 
 HERE = sys.platform == "wasi"
 
@@ -36,11 +37,11 @@ def lack(error):
     if not HERE:
         return None
     kind, message = type(error), text.message_of(error)
-    if issubclass(kind, ImportError) and message.startswith(_RUNTIME):
-        return Unloadable(message, Unloadable.MODULE)  # from the runtime, or from our own module
+    if issubclass(kind, ImportError) and message.startswith(_RUNTIME):  # the runtime's, or our own module's
+        return Unloadable(message, Unloadable.MODULE, details.RUNTIME)
     match = _RUNTIME_MESSAGE.search(message)
     if match:
-        return Unloadable(match.group(), Unloadable.MODULE)
+        return Unloadable(match.group(), Unloadable.MODULE, details.RUNTIME)
     rule = _RULE
     if issubclass(kind, ImportError):
         name = _name_of(error)
@@ -51,7 +52,7 @@ def lack(error):
         missing = "os.%s" % error.name
     else:
         return None
-    return Unloadable("%s lacks %s: %s" % (_RUNTIME, missing, rule), Unloadable.MODULE)
+    return Unloadable("%s lacks %s: %s" % (_RUNTIME, missing, rule), Unloadable.MODULE, details.RUNTIME)
 
 
 def _name_of(error):

@@ -255,6 +255,7 @@ def _unloadable(error):
     from pymw_worker.pickling import values
 
     result = dict(status=outcome.UNLOADABLE, type=error.kind, message=text.message_of(error))
+    result["details"] = error.details
     if error.kind == Unloadable.PROGRAM:
         try:
             result["exception_bytes"] = values.dumps(error.__cause__)

@@ -14,6 +14,7 @@ from typing import Any
 
 from pymw_worker.boinc import exit_codes
 from pymw_worker.errors import Unloadable
+from pymw_worker.formats import details
 from pymw_worker.formats.outcome import TOO_MUCH_DISK
 
 from pymw import results
@@ -48,7 +49,7 @@ _STDERR_HEAD = re.compile(r"<core_client_version>[^<]*</core_client_version>\s*<
 _STDERR_TAIL = "]]>"
 # The client also inserts its own message, and marks around the task's output.
 _MARKS = re.compile(
-    r"<message>.*?</message>|</?stderr_txt>|^pymw (?:killed|unloadable|exit status): .*$",
+    r"<message>.*?</message>|</?stderr_txt>|^pymw (?:killed|unloadable|details|exit status): .*$",
     re.DOTALL | re.MULTILINE,
 )
 # A message of the launcher or the worker: YYYY-mm-dd HH:MM:SS (pid): text.
@@ -320,7 +321,9 @@ def _failed(job: FinishedJob) -> CallRecord:
     if kind == ending.DIED:  # the worker died under every Python of the computer
         status, kind = ending.DIED, ""
     message = f"{job.reason}; the last computer said: {messages[-1]}" if messages else job.reason
-    return CallRecord(status, type=kind, message=message, log=CallLog.of_streams({}, "", job.stderr))
+    codes = details.in_stderr(job.stderr)
+    log = CallLog.of_streams({details.FACT: codes} if codes else {}, "", job.stderr)
+    return CallRecord(status, type=kind, message=message, log=log)
 
 
 def unloadable_kind(stderr: str) -> str:

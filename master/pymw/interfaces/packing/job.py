@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from typing import Any, NamedTuple
 
+from pymw_worker.formats import details
 from pymw_worker.formats.call_logs import LoggedCall
 from pymw_worker.pickling import values
 
@@ -23,7 +23,6 @@ from pymw.tasks import ending
 from pymw.tasks.ending import Ending
 
 _WITHOUT_REPORT = (ending.UNRETURNABLE, ending.UNLOADABLE)
-_DIED_IN = re.compile(r"\(in call (\d{1,9}) of this job\)")  # IN_CALL of pymw_worker/supervisor/deliver.py
 
 
 class _Finished(NamedTuple):
@@ -148,8 +147,7 @@ class PackedJob(GroupJob):
 
     def faulty(self, end: Ending) -> Task | None:
         """Return the task during whose call the job's process died; None if the worker does not say."""
-        match = _DIED_IN.search(end.message or "")
-        return self.tasks.get(int(match[1]) - 1) if match else None
+        return self.tasks.get(details.call_in(end.details) - 1)
 
     def delivered_endings(self, read: Callable[[bytes], Any], is_over: bool) -> list[tuple[Task, Ending]]:
         """Return how the tasks have ended whose calls have come in parts since the last time.

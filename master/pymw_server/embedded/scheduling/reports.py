@@ -208,7 +208,7 @@ def _note_failure(
     """Record why a result has failed, and count it against its computer if that is at fault."""
     if report.exit_status == OUT_OF_MEMORY and (kind := stated_kill(report.stderr)):
         kills.note(db, row, host, kind, settings.one_result_per_account, now)
-    elif _note_cause(db, row, host, report) == Cause.DAMAGED:
+    elif _note_cause(db, row, host, report) in causes.DAMAGES:
         fault = Fault.UNFIT  # the file may have been damaged here
     if fault == Fault.HOST and _is_open(row) and report.exit_status != ABORTED_BY_PROJECT:
         transitions.count_errors(db, [host], now)
@@ -242,7 +242,7 @@ def _note_cause(db: sqlite3.Connection, row: sqlite3.Row, host: int, report: Rep
     cause = causes.of(db, row, report.exit_status, report.stderr)
     db.execute("UPDATE result SET cause = ? WHERE id = ?", (cause.value, row["id"]))
     causes.note_lack_of_memory(db, row, report.exit_status)
-    if cause == Cause.DAMAGED:
+    if cause in causes.DAMAGES:
         volunteer_disk.note_damage(db, host, causes.damaged_inputs(jobs.read(row["job"]), report.stderr))
     if report.exit_status == DOWNLOAD_FAILED:
         damaged_inputs.suspect(db, causes.damaged_inputs(jobs.read(row["job"]), report.stderr))

@@ -18,7 +18,7 @@ from pymw.boinc.protocol.exit_statuses import DOWNLOAD_FAILED, EXCEEDED_MEMORY
 from pymw.boinc.protocol.jobs import Workunit
 from pymw_worker.boinc import exit_codes
 from pymw_worker.errors import Unloadable
-from pymw_worker.supervisor.lost_inputs import POWER_FAILURE
+from pymw_worker.formats import details
 
 from pymw_server.protocol import missing_modules
 
@@ -31,6 +31,7 @@ class Cause(Enum):
     LAYERS = "layers"  # the job's layers lack one; another computer's own Python may have it
     BUSY = "busy"  # the computer has postponed the task several times, and has given it back
     DAMAGED = "damaged"  # the computer's copy of an input was damaged, or did not arrive
+    EMPTIED = "emptied"  # a link to it was empty, as after a power failure
     POSTPONED = "postponed"  # another computer took the task over while this one had postponed it
     INSTALLATION = "installation"  # the same for its copy of the app version, so that the task never started
     UNSHARED = "unshared"  # the computer does not see the program's disk (records/shared_disks.py)
@@ -42,12 +43,13 @@ class Cause(Enum):
     OUTGROWN = "outgrown"  # the same, but the kill counts, because the computer has room for other calls
 
 
+DAMAGES = (Cause.DAMAGED, Cause.EMPTIED)  # after these, the computer gets new copies of the inputs
 # Whether a row of `result` was given back after a kill.
 IS_KILL = f"cause IN ('{Cause.KILLED.value}', '{Cause.SHORTAGE.value}', '{Cause.OUTGROWN.value}')"
 
 _HAS_PYTHON = "SELECT 1 FROM app_file WHERE app_version = ? AND name GLOB '*.tar.*'"
 _JOB = "SELECT job FROM workunit WHERE id = ?"
-_DAMAGES = f"SELECT problem FROM result WHERE workunit = ? AND host = ? AND cause = '{Cause.DAMAGED.value}'"
+_SAME_CAUSE = "SELECT count(*) FROM result WHERE workunit = ? AND host = ? AND cause = ?"
 _MOST_POWER_FAILURES = 10  # a computer that empties its links more often has another fault
 # A client may need a second failure to notice the damage, and fails all tasks until its download has ended.
 _REPAIRS = 3
@@ -89,7 +91,7 @@ def of(db: sqlite3.Connection, result: sqlite3.Row, exit_status: int, stderr: st
     is_unloadable = exit_status == exit_codes.INIT_FAILURE
     kind = endings.unloadable_kind(stderr) if is_unloadable else None
     if exit_status == DOWNLOAD_FAILED or kind == Unloadable.DAMAGED:
-        return Cause.DAMAGED if _is_excused(db, result, endings.cause(exit_status, stderr)) else Cause.OTHER
+        return _of_damage(db, result, stderr)
     if kind == Unloadable.BUSY:
         return Cause.BUSY
     if kind == Unloadable.MODULE:
@@ -106,13 +108,12 @@ def _of_missing_module(db: sqlite3.Connection, result: sqlite3.Row, stderr: str)
     return Cause.PLATFORM if has_python else Cause.LAYERS
 
 
-def _is_excused(db: sqlite3.Connection, result: sqlite3.Row, problem: str) -> bool:
-    """Return whether a computer may try again after it has found a damaged file."""
-    earlier = [row["problem"] for row in db.execute(_DAMAGES, (result["workunit"], result["host"]))]
-    power_failures = sum(POWER_FAILURE in each for each in earlier)
-    if POWER_FAILURE in problem:
-        return power_failures < _MOST_POWER_FAILURES
-    return len(earlier) == power_failures  # if a new copy is damaged too, the computer is at fault
+def _of_damage(db: sqlite3.Connection, result: sqlite3.Row, stderr: str) -> Cause:
+    """Return the cause for a damaged file. If a new copy is damaged too, the computer is at fault."""
+    is_emptied = details.EMPTY_LINK in details.in_stderr(stderr).split()
+    cause, most = (Cause.EMPTIED, _MOST_POWER_FAILURES) if is_emptied else (Cause.DAMAGED, 1)
+    (earlier,) = db.execute(_SAME_CAUSE, (result["workunit"], result["host"], cause.value)).fetchone()
+    return cause if earlier < most else Cause.OTHER
 
 
 def note_if_postponed(db: sqlite3.Connection, result: int) -> None:
@@ -153,7 +154,7 @@ def failing_versions(db: sqlite3.Connection, workunit: int) -> set[int]:
 
 
 def damaged_inputs(workunit: Workunit, stderr: str) -> list[str]:
-    """Return the inputs that an attempt with Cause.DAMAGED complains about.
+    """Return the inputs that an attempt with one of DAMAGES complains about.
 
     Messages name a layer or a download by its file. Otherwise it is the code bundle or a data file.
     """

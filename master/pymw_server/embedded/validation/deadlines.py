@@ -40,7 +40,8 @@ COUNT = f"""NOT (
     OR (exit_status IS {UNSTARTED_LATE} AND received < :now - {CLOCK_SECONDS})
     OR (role = '{Role.MOVED.value}' AND outcome = {Outcome.DIDNT_NEED:d})
     OR (delivered_work IS NOT NULL AND state = {State.OVER:d})
-    OR {IS_KILL} OR cause IN ('{Cause.BUSY.value}', '{Cause.DAMAGED.value}', '{Cause.INSTALLATION.value}'))"""
+    OR {IS_KILL} OR cause IN ('{Cause.BUSY.value}', '{Cause.DAMAGED.value}', '{Cause.EMPTIED.value}',
+        '{Cause.INSTALLATION.value}'))"""
 # Whether it keeps its computer from getting the workunit now:
 BARS = f"({COUNT} OR (cause = '{Cause.BUSY.value}' AND received > :now - {BUSY_SECONDS}))"
 

@@ -450,7 +450,7 @@ class Master(concurrent.futures.Executor):
             if not self._interface.in_process:
                 # With files=True, calls share a task only if they run in the program's folder.
                 work = self._functions.get(chunk, self._options.without_named_files)
-                pack = partial(self._interface.pack_one, work)
+                pack = self._dispatcher.packing(partial(self._interface.pack_one, work))
                 if self._dispatcher.spot_checks:
                     pack = self._dispatcher.spot_checks.keeping_objects(work, pack)
         retries = self._options.retries

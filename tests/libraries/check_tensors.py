@@ -5,13 +5,16 @@ import random
 import subprocess
 import sys
 import warnings
+from types import SimpleNamespace
 
 import pymw
 import pytest
 import torch
+from pymw.interfaces.pool import returned
 from pymw.interfaces.volunteer_check import StateComparison
+from pymw.programs.changes import fingerprint
 from pymw.programs.large_data import blobs
-from pymw.programs.pickles import pickling
+from pymw.programs.pickles import pickling, tensor_views
 from pymw.results import read_untrusted
 from pymw.results.untrusted import stand_ins
 from pymw_worker.pickling import values
@@ -171,6 +174,113 @@ def test_a_task_gets_what_torch_s_own_pickle_has(monkeypatch, name):
     assert data == pickling.dumps(twin)[0]
     assert len(blobs.named(data).pickle) < 5000
     found, expected = pickle.loads(data), pickle.loads(pickle.dumps(tensor))
-    assert StateComparison().where(found, expected) is None
+    assert (type(found), vars(found), found.requires_grad) == (
+        type(tensor),
+        vars(tensor),
+        tensor.requires_grad,
+    )
+    assert (found.is_conj(), found.is_neg()) == (expected.is_conj(), expected.is_neg())
     assert torch.equal(found, expected)
+    assert found.untyped_storage().nbytes() <= tensor.numel() * tensor.element_size()
     assert found.untyped_storage().resizable() and tensor.untyped_storage().resizable()
+
+
+def random_view(chance, base):
+    view = base.view(chance.choice([torch.int32, torch.int32, torch.int16, torch.int64]))
+    for _ in range(chance.randrange(4)):
+        if not view.dim() or not view.numel():
+            break
+        axis = chance.randrange(view.dim())
+        start, length = chance.randrange(view.shape[axis]), chance.randrange(5)
+        steps = [
+            view.select(axis, start),
+            view[(slice(None),) * axis + (slice(start, start + length, chance.randint(1, 3)),)],
+            view.transpose(0, axis),
+            view.expand(2, *view.shape),
+            view.unfold(axis, min(2, view.shape[axis]), 1),
+        ]
+        view = chance.choices(steps, [4, 4, 1, 1, 1])[0]
+    return view
+
+
+@pytest.mark.parametrize("plain", [False, True])
+def test_views_arrive_as_they_are_in_the_program_and_nothing_else_counts(monkeypatch, plain):
+    monkeypatch.undo()
+    for seed in range(400):
+        chance = random.Random(seed)
+        torch.manual_seed(seed)
+        base = torch.randint(1, 2**31 - 1, (5, 4, 6), dtype=torch.int32)
+        views = [random_view(chance, base) for _ in range(chance.randint(1, 4))]
+        if plain:  # torch's own form of a storage has one dtype
+            views = [view for view in views if view.dtype == views[0].dtype]
+        value = [views[0], SimpleNamespace(others=views[1:])]
+        data, key = pickling.dumps(value, plain)[0], fingerprint.of_value(value)
+        first, holder = pickle.loads(data)
+        copies = [first, *holder.others]
+        assert all(map(torch.equal, copies, views)), seed
+
+        before = base.clone()
+        for number, (copy, view) in enumerate(zip(copies, views, strict=True)):
+            copy.fill_(-1), view.fill_(-1)
+            assert plain or all(map(torch.equal, copies, views)), (seed, number)
+        assert plain or len({copy.untyped_storage()._cdata for copy in copies}) == 1, seed
+
+        is_covered = base.view(torch.int16) == -1
+        base.view(torch.int16).copy_(torch.where(is_covered, before.view(torch.int16), 77))
+        assert fingerprint.of_value(value) == key, seed
+        assert plain or pickling.dumps(value)[0] == data, seed
+        assert plain or before.numpy().tobytes() not in data or is_covered.all(), seed
+        if any(view.numel() for view in views):
+            base.view(torch.int16)[tuple(chance.choice(is_covered.nonzero().tolist()))] += 1
+            assert fingerprint.of_value(value) != key, seed
+
+
+def gradient_of_a_row(table):
+    return torch.autograd.grad((table.requires_grad_() ** 2).sum(), table)[0][3]
+
+
+PARTS = {
+    "a row": lambda table: table[3],
+    "two columns": lambda table: (table[:, 0], table[:, 999]),
+    "distant rows": lambda table: {"first": table[0], "last": table[-1]},
+    "a parameter": lambda table: torch.nn.Parameter(table[:, 3]),
+    "a gradient": gradient_of_a_row,
+    "a dataset": lambda table: torch.utils.data.TensorDataset(table[:2, :-1], table[:2, -1]),
+    "a subclass": lambda table: table[3].as_subclass(Derived),
+}
+
+
+@pytest.mark.parametrize("name", PARTS)
+def test_a_part_of_a_large_tensor_is_small(name):
+    value = PARTS[name](torch.rand(1000, 1000))
+    assert len(pickling.dumps(value)[0]) < 12_000
+    assert len(pickling.dumps(value, plain=True)[0]) < 30_000
+    assert name == "a subclass" or len(returned.dumps(value)) < 15_000
+    with tensor_views.whole_storages():
+        assert len(pickling.dumps(value)[0]) > 4_000_000
+
+
+ROWS = """
+import sys, torch, pymw
+
+torch.manual_seed(0)
+TABLE = torch.rand(8, 50)
+TABLE[5] += float(sys.argv[1])
+TWO, SECOND = TABLE[:2], TABLE[1]
+
+def total(row):
+    assert SECOND.data_ptr() == TWO.data_ptr() + 200 and TWO.untyped_storage().nbytes() == 400
+    return float(row.sum() + SECOND.sum())
+
+with pymw.Master(1, run="./run") as master:
+    rows = [row.clone() if number == 1 else row for number, row in enumerate(TABLE)][1:]
+    assert list(master.map(lambda row: float(row.sum()), rows)) == [float(row.sum()) for row in rows]
+    assert master.submit(total, TABLE[0]).result() == float(TABLE[0].sum() + SECOND.sum())
+"""
+
+
+def test_a_run_repeats_only_the_call_whose_row_has_changed(tmp_path):
+    (tmp_path / "main.py").write_text(ROWS)
+    for change, saved in (("0", 8), ("1", 9)):
+        subprocess.run([sys.executable, "main.py", change], cwd=tmp_path, check=True)
+        assert len(pymw.load_run(tmp_path / "run", all_versions=True)) == saved

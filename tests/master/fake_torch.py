@@ -65,7 +65,7 @@ def _rebuild_tensor_v2(storage, offset, shape, strides, requires_grad, hooks):
 
 class Tensor:
     __slots__ = ("__dict__", "offset", "shape", "storage", "strides")
-    device, layout = CPU, "torch.strided"
+    device, layout, dtype = CPU, "torch.strided", float32
     is_quantized = is_nested = requires_grad = False
 
     def set_(self, storage, offset, shape, strides):

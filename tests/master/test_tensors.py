@@ -127,7 +127,7 @@ assert pickle.loads(mapped())[1].elements().tolist() == [1, 9]
 
 # After the program's `resize_`, a storage's elements are elsewhere.
 earlier = model[0].storage.data
-model[0].storage.data = bytearray(len(earlier) + 4)
+model[0].storage.data = bytearray(len(earlier))
 assert pickle.loads(mapped())[1].elements().tolist() == [0, 0]
 
 # A storage on a GPU keeps torch's own form.

@@ -593,6 +593,10 @@ class Dispatcher(Owner):
         """Whether a new task may get a stored value, so that it does not matter if it could run."""
         return False
 
+    def packing(self, pack: Callable[[Any], Any]) -> Callable[[Any], Any]:
+        """Return the function that packs the calls of a map's chunks, given the interface's."""
+        return pack
+
     def has_saved(self, task: Task) -> bool:
         """Return whether a new task will get a stored value. Raises RunError."""
         return False

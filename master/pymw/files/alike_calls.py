@@ -33,7 +33,7 @@ from pymw.files.uses.values import NUMBER, Several
 from pymw.programs import joblib_batches
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.own_modules.module_origin import is_own
-from pymw.programs.pickles import added_attributes
+from pymw.programs.pickles import added_attributes, tensor_views
 from pymw.system import current_folder
 
 Read = Callable[[tuple[Any, ...], Mapping[str, Any]], CallUses]
@@ -182,6 +182,8 @@ class _WholePickler(pickle.Pickler):
         self._added_attributes = added_attributes.Sender(for_keys=False)
 
     def reducer_override(self, obj: Any) -> Any:
+        if tensor_views.is_tensor(type(obj)):
+            return tensor_views.Cutter().reduce(obj, _PROTOCOL)
         if not added_attributes.are_possible_in(type(obj)):
             return NotImplemented
         return self._added_attributes.completed(obj, obj.__reduce_ex__(_PROTOCOL))

@@ -7,10 +7,13 @@ import sys
 from collections.abc import Iterable
 from typing import Any
 
+import cloudpickle
+
 from pymw.programs.changes.digests import Hash
 from pymw.programs.graph.call_arguments import are_atoms
 from pymw.programs.large_data import mapped_data
 from pymw.programs.large_data.stored_data import Store, Stored
+from pymw.programs.pickles import tensor_views, tensors
 from pymw.programs.pickles.pickled_call import PickledCall
 from pymw.system import doubts
 
@@ -63,7 +66,10 @@ class WaitingArguments:
 
 def _state(value: Any, store: Store | None) -> State:
     file, stored = Hash(), list[Stored]()
-    pickler = pickle.Pickler(file, 5) if store is None else _WithoutArrays(file, store, stored)
+    if "torch" in sys.modules:
+        pickler: pickle.Pickler = _WithTensors(file, store, stored)
+    else:
+        pickler = pickle.Pickler(file, 5) if store is None else _WithoutArrays(file, store, stored)
     if (digest := file.of(value, pickler)) is None:  # the slower cloudpickle takes lambdas, too
         return Hash().of(value), []
     return digest, stored
@@ -87,6 +93,22 @@ class _WithoutArrays(pickle.Pickler):
     def reducer_override(self, obj: Any) -> Any:
         is_array = issubclass(type(obj), getattr(sys.modules.get("numpy"), "ndarray", ()))
         return self._reducer.reduced(obj, 5, None) if is_array else NotImplemented
+
+
+class _WithTensors(cloudpickle.Pickler):  # type: ignore[misc]
+    """Does what _WithoutArrays does if there is a store, and writes only the elements that tensors cover."""
+
+    def __init__(self, file: Hash, store: Store | None, stored: list[Stored]) -> None:
+        super().__init__(file, 5)
+        self._arrays = None if store is None else _WithoutArrays(file, store, stored)
+
+    def reducer_override(self, obj: Any) -> Any:
+        if tensor_views.is_tensor(type(obj)):
+            return tensor_views.Cutter().reduce(obj, 5)  # here it does not matter what tensors share
+        if reduce_storage := tensors.reducer(type(obj), None):
+            return reduce_storage(obj)
+        reduction = NotImplemented if self._arrays is None else self._arrays.reducer_override(obj)
+        return super().reducer_override(obj) if reduction is NotImplemented else reduction
 
 
 class _Sizes(mapped_data.Reducer):

@@ -4,6 +4,8 @@ These keys cover only those settings and assignments to modules that the release
 stored bundle says which they were, and the key is made again from the values that they have now.
 
 The key of a map with a `chunksize` also covers a module of PyMW's own, which differs among the releases 1.x.
+
+Up to 1.11.0, the key of a function or a call covers the whole storage behind each of torch's tensors.
 """
 
 from __future__ import annotations
@@ -15,7 +17,8 @@ import operator
 import pickle
 import re
 import sys
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import replace
 from types import FunctionType
 from typing import Any, ClassVar
 
@@ -27,8 +30,11 @@ from pymw.programs.bundles.old_bundles import CALLS_MEMBER
 from pymw.programs.changes import fingerprint
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.graph.variables import CALLED
+from pymw.programs.pickles import tensor_views
 from pymw.programs.pickles.pickled_call import PickledCall
 from pymw.programs.settings import program_text, statements, values
+from pymw.programs.user_function import PackedCall
+from pymw.runs.store import Store
 
 _KEPT_HERE = re.compile("key|token|secret|passw|credential|state|seed|cache", re.IGNORECASE)
 
@@ -51,6 +57,52 @@ def calls_module(data: bytes) -> bytes | None:
 def with_calls_module(code: CodeBundle, source: bytes) -> bytes:
     """Return the key that a release with another version of that module has given the same function."""
     return code.changed({CALLS_MEMBER: source}).key
+
+
+class WholeStorages:
+    """Finds the keys that cover whole storages, for the functions that a run had before PyMW 2.0."""
+
+    _SETTING = "functions with whole storages"  # the number of the last one
+
+    def __init__(self, store: Store) -> None:
+        """Raises RunError."""
+        if not store.setting(self._SETTING):
+            store.set(self._SETTING, str(max(store.functions.values(), default=0)))
+        self._last = int(store.setting(self._SETTING))
+        self._twins: dict[int, tuple[PackedCall, PackedCall]] = {}  # by the id of the first
+
+    def _may_concern(self, function: int = 1) -> bool:
+        return function <= self._last and "torch" in sys.modules
+
+    def bundle(self, code: CodeBundle) -> CodeBundle | None:
+        """Return a bundle with the identity that it had; None if that is the same."""
+        if code.program is None or not self._may_concern():
+            return None
+        with tensor_views.whole_storages():
+            identity = fingerprint.of_program(code.program, code.settings)
+        return replace(code, identity=identity) if identity and identity != code.identity else None
+
+    def packing_twice(self, pack: Callable[[Any], PackedCall]) -> Callable[[Any], PackedCall]:
+        """Return a `pack` that also keeps each call's earlier pickle, which the key of its chunk covers."""
+
+        def pack_twice(args: Any) -> PackedCall:
+            call = pack(args)
+            with tensor_views.whole_storages():
+                twin = pack(args)
+            if twin.item != call.item:
+                self._twins[id(call)] = call, twin
+            return call
+
+        return pack_twice if self._may_concern() else pack
+
+    def of_call(self, function: int, args: tuple[Any, ...], kwargs: Mapping[str, Any]) -> bytes | None:
+        """Return the key that a call's arguments had; None if the run cannot have it."""
+        if self._twins and len(args) == 1 and type(args[0]) is list:
+            args = ([self._twins.pop(id(call), (call, call))[1] for call in args[0]],)
+        if not self._may_concern(function):
+            return None
+        with tensor_views.whole_storages():
+            return fingerprint.of_call(args, kwargs)
 
 
 def _has_same_files(stored: bytes, now: CodeBundle) -> bool:

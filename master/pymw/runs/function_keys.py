@@ -18,8 +18,9 @@ from pymw.tasks.options import Options
 class FunctionKeys:
     """The keys of one program's functions in a run. Its methods raise RunError."""
 
-    def __init__(self, store: Store) -> None:
+    def __init__(self, store: Store, whole_storages: earlier_keys.WholeStorages) -> None:
         self._store = store
+        self._whole_storages = whole_storages
         self._compared: set[str] = set()  # names of functions
         self._warnings = WarnOnce()
         self._doubts = doubts.Doubts()
@@ -46,6 +47,8 @@ class FunctionKeys:
             )
         if key not in self._store.functions:
             key = self._with_other_calls_module(bundle, context) or key
+        if key not in self._store.functions:
+            key = self._with_whole_storages(bundle, context) or key
         if bundle.program is not None and bundle.entry not in self._compared:
             self._compared.add(bundle.entry)
             self._compare(bundle, key not in self._store.functions)
@@ -132,6 +135,14 @@ class FunctionKeys:
             if key in self._store.functions:
                 return key
         return None
+
+    def _with_whole_storages(self, bundle: CodeBundle, context: bytes) -> bytes | None:
+        """Return the key under which PyMW 1.x has stored a function that reads a part of a tensor."""
+        earlier = self._whole_storages.bundle(bundle)
+        if earlier is None:
+            return None
+        key = fingerprint.of_parts([earlier.key, context]) if context else earlier.key
+        return key if key in self._store.functions else self._with_other_calls_module(earlier, context)
 
     def _compare(self, bundle: CodeBundle, is_new: bool) -> None:
         """Name the settings and variables of modules that differ from the last program's, such as a time."""

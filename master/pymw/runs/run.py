@@ -18,7 +18,7 @@ import json
 import logging
 import threading
 import time
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import replace
 from os import PathLike
@@ -40,7 +40,8 @@ from pymw.programs.bundles.several_calls import SeveralCalls
 from pymw.programs.changes import fingerprint
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.large_data import blobs
-from pymw.runs import live_account, places, promise, record, run_folder, store, unkeyed
+from pymw.programs.user_function import PackedCall
+from pymw.runs import earlier_keys, live_account, places, promise, record, run_folder, store, unkeyed
 from pymw.runs.checkpoints import StoredCheckpoints
 from pymw.runs.function_keys import FunctionKeys
 from pymw.runs.left_calls import LeftCalls
@@ -61,6 +62,14 @@ log = logging.getLogger("pymw")
 _LARGEST_CODE = 64 << 20  # the largest code bundle that is saved, for `pymw retry`
 _QUIET = 0.05  # seconds without a call that is submitted or cancelled, after which the last one has come
 _SIZE = 16  # bytes of a task's key: enough to be unique for any number of tasks that fit on a disk
+
+
+def _short_hash(data: bytes) -> bytes:
+    return hashlib.sha256(data).digest()[:_SIZE]
+
+
+def _task_key(call_key: bytes, ordinal: int) -> bytes:
+    return _short_hash(call_key + ordinal.to_bytes(8, "big"))
 
 
 class RunDispatcher(Dispatcher):
@@ -109,6 +118,7 @@ class RunDispatcher(Dispatcher):
             self._has_files = False  # whether a task may have output files
             files = OutputFiles(self._store.folder / "files", lambda task: task.record.number)
             checkpoints = StoredCheckpoints(self._store)
+            self._whole_storages = earlier_keys.WholeStorages(self._store)
             super().__init__(interface, match, files)
             self.checkpoints = checkpoints
         except BaseException:
@@ -143,6 +153,9 @@ class RunDispatcher(Dispatcher):
         stored = self._find(task.record)
         return stored is not None and stored.state == store.FINISHED
 
+    def packing(self, pack: Callable[[Any], PackedCall]) -> Callable[[Any], PackedCall]:
+        return self._whole_storages.packing_twice(pack)
+
     def identify(self, task: Task, args: tuple[Any, ...], kwargs: dict[str, Any], files: bytes = b"") -> None:
         """Give a new task its key. Raises FunctionError if it cannot have one, or is too large to save."""
         super().identify(task, args, kwargs)
@@ -159,13 +172,17 @@ class RunDispatcher(Dispatcher):
             )
         with self._naming:
             key, function = self._function(bundle, task.options)
-        arguments = fingerprint.of_call(args, kwargs) + unkeyed.names_of_markers(bundle, args, kwargs)
-        call_key = hashlib.sha256(key + arguments + files).digest()[:_SIZE]
+        rest = unkeyed.names_of_markers(bundle, args, kwargs) + files
+        call_key = _short_hash(key + fingerprint.of_call(args, kwargs) + rest)
+        if earlier := self._whole_storages.of_call(function, args, kwargs):
+            earlier_key = _short_hash(key + earlier + rest)
+            if self._store.find(_task_key(earlier_key, 0)):
+                call_key = earlier_key
         with self._naming:
             if (task.options.outputs or implied_of(task)) and not self._has_files:
                 self._prepare_files()
         identity, is_repeated = self._calls.identify(call_key)
-        task.key = hashlib.sha256(call_key + identity.ordinal.to_bytes(8, "big")).digest()[:_SIZE]
+        task.key = _task_key(call_key, identity.ordinal)
         task.record = TaskRecord(task.key, task.submitted, function, call)
         if self._adopts:  # only marks need it
             task.record.identity, task.record.is_repeated = identity, is_repeated
@@ -194,7 +211,7 @@ class RunDispatcher(Dispatcher):
         if self._closing:  # `add` refuses the task
             return bundle.key, 0
         self._keep_origin(self._interface)  # set_boinc_args may have changed it
-        self._keys = self._keys or FunctionKeys(self._store)
+        self._keys = self._keys or FunctionKeys(self._store, self._whole_storages)
         numbers, (key, source) = self._store.functions, self._keys.find(bundle, options, context)
         rows: list[tuple[Change, store.Row]] = []
         if key not in numbers:

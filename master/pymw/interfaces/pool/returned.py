@@ -29,11 +29,12 @@ from pymw_worker.pickling import (
     omitted_attributes,
     raised,
     reducers,
+    tensors,
     values,
 )
 from pymw_worker.task_process import program_state
 
-from pymw.programs.pickles import library_members, library_objects
+from pymw.programs.pickles import library_members, library_objects, tensor_views
 
 # By class: how to pickle it, or NotImplemented for a class that any program can import.
 _reduced: weakref.WeakKeyDictionary[type, Any] = weakref.WeakKeyDictionary()
@@ -51,6 +52,7 @@ class _Kind(NamedTuple):
         is_error: Whether they are exceptions that can be rebuilt.
         is_molecule: Whether they are rdkit's, whose own pickles lack their properties.
         is_lost: Whether their copies have another class.
+        is_tensor: Whether they are torch's, whose own pickles have the whole tensor behind a slice.
     """
 
     cls: type
@@ -58,6 +60,7 @@ class _Kind(NamedTuple):
     is_error: bool
     is_molecule: bool
     is_lost: bool
+    is_tensor: bool
 
 
 _kinds: dict[int, _Kind] = {}  # by the id of the class
@@ -73,6 +76,7 @@ def _learn(obj: Any) -> _Kind:
         is_error=raised.has_form(cls),
         is_molecule=molecules.is_molecule(cls) and cls not in copyreg.dispatch_table,
         is_lost=lost_classes.is_lost(obj),
+        is_tensor=tensor_views.is_tensor(cls) and tensors.reducer(cls) is not None,
     )
     return kind
 
@@ -104,6 +108,8 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
             return raised.by_class(obj, self._can_pickle)
         if kind.is_molecule:
             return molecules.whole(obj)
+        if kind.is_tensor:
+            return tensors.reducer(kind.cls)(obj)
         if kind.is_lost:
             omitted_attributes.report_class(kind.cls)
         slot = vars(obj).get("__slots__") if isinstance(obj, type) else None

@@ -74,6 +74,7 @@ class GraphPickler(pickling.WorkerPickler):
 
         `replacements` are by the id of their original.
         """
+        self._tensors.values.extend(values)  # a later one may have another view of a tensor's storage
         if replacements:
             self._replace_in_memo(replacements)
         for value in values[:-1]:
@@ -96,8 +97,8 @@ class GraphPickler(pickling.WorkerPickler):
         )
 
     def written_objects(self) -> dict[int, Any]:
-        """Return all objects that it has written, by id."""
-        return {object_id: obj for object_id, (_, obj) in self.memo.copy().items()}
+        """Return all objects that it has written, by id. A storage counts even if only a part is sent."""
+        return {object_id: obj for object_id, (_, obj) in self.memo.copy().items()} | self._tensors.storages
 
     def _replace_in_memo(self, replacements: Mapping[int, Replacement]) -> None:
         """Write the substitutes, and let the memo take the originals for them. Strings have no reducer."""

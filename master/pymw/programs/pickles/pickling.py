@@ -48,6 +48,7 @@ from pymw.programs.pickles import (
     precise_numbers,
     rebuilding,
     synchronizers,
+    tensor_views,
     tensors,
 )
 from pymw.programs.pickles.qualified_names import is_found_as, module_name_of, module_with
@@ -96,6 +97,12 @@ class ProgramPickler(cloudpickle.Pickler):  # type: ignore[misc]
         self._allowed_lock_ids: set[int] = set()
         storing = mapped_data.current()
         self._large_data = mapped_data.Reducer(storing, self.references.stored) if storing else None
+        self._tensors = tensor_views.Cutter()
+
+    def dump(self, obj: Any) -> None:
+        """Write a value, as in pickle.Pickler."""
+        self._tensors.values.append(obj)
+        super().dump(obj)
 
     def reducer_override(self, obj: Any) -> Any:
         """Return how to pickle an object, as in pickle.Pickler."""
@@ -245,6 +252,8 @@ class ProgramPickler(cloudpickle.Pickler):  # type: ignore[misc]
         if is_first:
             is_pipe = module_name_of(kind) == "multiprocessing.connection"
             usual = self.dispatch_table.get(kind) or tensors.reducer(kind, self._large_data)
+            if usual is None and tensor_views.is_tensor(kind):
+                usual = partial(self._tensors.reduce, protocol=self._protocol)
             self._reducers[kind] = self._reduce_pipe if is_pipe else usual
             if self._reducers[kind] is None and molecules.is_molecule(kind):
                 self._reducers[kind] = _reduce_molecule_for_keys if self.is_for_keys else molecules.whole
@@ -343,12 +352,19 @@ class _PlainPickler(pickle.Pickler):
     def __init__(self, file: Any) -> None:
         super().__init__(file, PLAIN_PROTOCOL)
         self.references = References()
+        self._tensors = tensor_views.Cutter()
+
+    def dump(self, obj: Any) -> None:
+        self._tensors.values.append(obj)
+        super().dump(obj)
 
     def reducer_override(self, obj: Any) -> Any:
         if isinstance(obj, FunctionType | type):
             self.references.modules.add(module_name_of(obj))
             return NotImplemented
         reducer = copyreg.dispatch_table.get(type(obj))
+        if reducer is None and tensor_views.is_tensor(type(obj)):
+            reducer = partial(self._tensors.reduce, protocol=PLAIN_PROTOCOL)
         reduction = obj.__reduce_ex__(PLAIN_PROTOCOL) if reducer is None else reducer(obj)
         if isinstance(reduction, str):
             self.references.modules.add(module_with(obj, reduction))

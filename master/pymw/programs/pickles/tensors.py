@@ -6,6 +6,7 @@
 torch pickles a tensor as a view of a storage, and only the storage is written differently here: as a buffer,
 which large_data/ sends once if it is large. Tensors that share a storage still do so in a task. The pickle
 calls only torch and Python's library, so any worker can load it. Storages on other devices keep torch's form.
+tensor_views.py has removed the elements that no tensor covers.
 """
 
 from __future__ import annotations

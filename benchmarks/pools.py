@@ -28,6 +28,14 @@ from tests.support.waiting import wait_for
 
 # The launcher asks each Python in PATH for its modules, and a developer has many more than a volunteer.
 PATH_OF_SERVICE = "/usr/local/bin:/usr/bin:/bin"
+# Runs a client, and adopts its jobs' workers as init would. So they remain descendants, and can be measured.
+_ADOPTING = """
+import ctypes, os, sys
+ctypes.CDLL(None).prctl(36, 1, 0, 0, 0)  # PR_SET_CHILD_SUBREAPER
+client = os.spawnvp(os.P_NOWAIT, sys.argv[1], sys.argv[1:])
+while os.wait()[0] != client:
+    pass
+"""
 
 
 class Bench(NamedTuple):
@@ -143,7 +151,8 @@ def _client(folder: Path, url: str, key: str, processors: int) -> ClientProcess:
     options = f"<ncpus>{processors}</ncpus><dont_contact_ref_site>1</dont_contact_ref_site>"
     options += "<no_priority_change>1</no_priority_change>"
     (folder / "cc_config.xml").write_text(f"<cc_config><options>{options}</options></cc_config>\n")
-    return ClientProcess(folder, prefix=(*dies_with_us(), "env", f"PATH={PATH_OF_SERVICE}"))
+    adopting = (*dies_with_us(), sys.executable, "-S", "-c", _ADOPTING)
+    return ClientProcess(folder, prefix=(*adopting, *dies_with_us(), "env", f"PATH={PATH_OF_SERVICE}"))
 
 
 def start(bench: Bench, name: str, module_and_arguments: list[str]) -> subprocess.Popen[bytes]:

@@ -167,6 +167,20 @@ class ClientProcess:
                 with suppress(OSError), path.open("ab", buffering=0) as log:
                     _trim(log)
 
+    def collect_orphans(self) -> None:
+        """Collect the jobs' ended processes, if this process adopts orphans, as a container's first does.
+
+        Each job leaves one, in the client's process group (pymw_worker/boinc/stand_in.py).
+        """
+        if sys.platform != "linux" or self._process is None:
+            return
+        client = self._process.pid
+        with suppress(ChildProcessError):  # the client has ended, and nothing is left
+            while ended := os.waitid(os.P_PGID, client, os.WEXITED | os.WNOHANG | os.WNOWAIT):
+                if ended.si_pid == client:
+                    break  # `subprocess` needs its status
+                os.waitpid(ended.si_pid, 0)
+
     def _close_log(self) -> None:
         log, self._log = self._log, None
         if log is not None:

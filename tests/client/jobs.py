@@ -38,7 +38,7 @@ def count(steps, seconds, waits=False):  # type: ignore[no-untyped-def]
     return done
 
 
-def count_with_checkpoints(steps, seconds):  # type: ignore[no-untyped-def]
+def count_with_checkpoints(steps, seconds, megabytes=0):  # type: ignore[no-untyped-def]
     """Return the sum of the steps and at which step each start began; keep a checkpoint after each step.
 
     The first start never makes the last step: it waits to be ended.
@@ -48,6 +48,7 @@ def count_with_checkpoints(steps, seconds):  # type: ignore[no-untyped-def]
     import pymw_worker
     from pymw_worker import checkpoint
 
+    _held = b"x" * (megabytes << 20)
     state = checkpoint.load({"i": 0, "done": 0, "starts": []})
     state["starts"].append(state["i"])
     while state["i"] < steps:

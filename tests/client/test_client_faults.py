@@ -108,7 +108,7 @@ def test_a_task_that_the_client_throttles_runs_every_other_second(volunteer: Vol
 def test_a_worker_that_is_killed_repeatedly_still_finishes_its_task(
     volunteer: Volunteer, held: Held, tmp_path: Path
 ) -> None:
-    """On Unix the launcher becomes the worker. A client gives up after a hundred restarts that it counts."""
+    """The launcher becomes the stand-in. A client gives up after a hundred restarts that it counts."""
     kills = rounds(4, 105)
     enough = tmp_path / "enough"
     with volunteer(job_of(jobs.count_until, str(enough), 10)) as trial:

@@ -11,6 +11,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from types import SimpleNamespace
 
+import psutil
 import pytest
 from pymw.cli import doctor, sandbox_check
 from pymw.cli.main import main
@@ -132,6 +133,25 @@ def test_a_client_that_was_left_in_the_folder_is_stopped(boinc_client: None, tmp
         assert not answers(port)
     finally:
         left.kill()
+
+
+@pytest.mark.slow
+def test_the_server_adopts_and_collects_the_orphans_of_its_client(
+    boinc_client: None, project: Project, monkeypatch
+) -> None:
+    """Each job leaves one, and in a container no other process may collect it."""
+    leaving_one = ("sh", "-c", '(sleep 600 & echo $! > orphan); exec "$@"', "sh")
+    monkeypatch.setattr(client_process, "dies_with_us", lambda: leaving_one)
+    folder = project.folder / own_client.FOLDER
+    with (
+        reserved_port() as closed,
+        own_client.computing(Layout(project.folder), f"http://127.0.0.1:{closed}/pymw/", 1),
+    ):
+        wait_for((folder / "lockfile").exists, "the client", SOON)
+        orphan = psutil.Process(int((folder / "orphan").read_text()))
+        assert orphan.ppid() == os.getpid()
+        orphan.kill()
+        wait_for(lambda: not psutil.pid_exists(orphan.pid), "the orphan to be collected", SOON)
 
 
 @pytest.mark.slow

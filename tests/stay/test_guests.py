@@ -11,7 +11,7 @@ from pymw_worker.stay import messages
 from pymw_worker.task_process import self_check
 
 from tests.stay.bench import RETURN, SECRET, log_in, value_in
-from tests.worker.job import alive
+from tests.worker.job import alive, worker_in
 
 pytestmark = pytest.mark.slow
 
@@ -155,12 +155,10 @@ def task(port):
     assert "gives tasks no network" in asking.stderr
 
 
-def after_four_tasks(carriers, version, load):
-    """Return a job whose tasks have computed 0.3 s each, under a client that pauses at this load."""
+def after_four_tasks(carriers):
+    """Return a job whose tasks have computed 0.3 s each."""
     source = "import time\ndef task():\n    while time.process_time() < 0.3:\n        pass"
     carrier = carriers(source)
-    carrier.client.fields["major_version"], carrier.client.fields["minor_version"] = version
-    carrier.set_preferences(f"<suspend_cpu_usage>{load:f}</suspend_cpu_usage>")
     carrier.begin()
     for _ in range(3):
         carrier.call(source)
@@ -177,16 +175,8 @@ def seconds_of_zombies(pid):
     return seconds
 
 
-@pytest.mark.parametrize("version", [(7, 22), (8, 2)])
-def test_the_client_finds_the_time_of_ended_tasks_below_the_worker(carriers, version):
+def test_the_client_finds_the_time_of_ended_tasks_below_the_worker(carriers):
     """It looks at the processes that exist, and would take the rest for another program's."""
-    carrier = after_four_tasks(carriers, version, load=25)
-    assert sum(seconds_of_zombies(carrier.process.pid)) > 4 * 0.27
+    carrier = after_four_tasks(carriers)
+    assert sum(seconds_of_zombies(worker_in(carrier.slot))) > 4 * 0.27
     assert 0 < carrier.reports[-1]["fraction_done"] < 0.5
-
-
-@pytest.mark.parametrize(("version", "load"), [((7, 20), 25), ((8, 2), 0)])
-def test_a_client_that_cannot_pause_for_ended_tasks_finds_none(carriers, version, load):
-    """It would kill their ids after the job has quit, when other processes may have them."""
-    carrier = after_four_tasks(carriers, version, load)
-    assert seconds_of_zombies(carrier.process.pid) == []

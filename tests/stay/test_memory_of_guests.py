@@ -8,6 +8,7 @@ from pymw_worker.stay import messages
 from tests.master.interfaces.tasks import is_alive
 from tests.stay.bench import value_in
 from tests.support.meminfo import Meminfo, score
+from tests.worker.job import worker_in
 
 pytestmark = pytest.mark.slow
 
@@ -20,7 +21,7 @@ def test_small_guests_and_idle_processes_keep_their_scores(carrier, project, kee
     carrier.begin()
     for _ in range(2):
         assert value_in(carrier.ending_of(project.job(SCORE, program="first", keep=keep))) == score("self")
-    processes = psutil.Process(carrier.process.pid).children(recursive=True)
+    processes = psutil.Process(worker_in(carrier.slot)).children(recursive=True)
     assert {score(process.pid) for process in processes} == {score("self")}
 
 

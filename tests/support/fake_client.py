@@ -72,6 +72,7 @@ class FakeClient:
         }
         self._is_throttled = False
         self.lent_memory = 1e9
+        self.other_pid = 0  # the last one that a report has named, which a real client would kill
         self.fields.update(fields)
         self.write_init_data()
         self.memory: Any = _shared_memory(slot, self._name) if memory else bytearray(8 * CHANNEL_SIZE)
@@ -149,6 +150,9 @@ class FakeClient:
             return ""
         text = bytes(self.memory[begin + 1 : begin + CHANNEL_SIZE]).split(b"\0")[0].decode("ascii")
         self.memory[begin : begin + 1] = b"\0"
+        if channel == "app_status" and "<other_pid>" in text:
+            self.other_pid = int(text.split("<other_pid>")[1].split("<")[0])
+            assert self.other_pid > 1, "the client would kill whole groups of processes"
         return text
 
     def status(self, seconds: float = 20) -> Dict[str, float]:
@@ -164,7 +168,7 @@ class FakeClient:
         wait_for(reported, seconds, "a report")
         numbers = {}
         for line in reports[0].split("\n"):
-            if line:
+            if line and "other_pid>" not in line:
                 tag, rest = line[1:].split(">", 1)
                 number, end = rest.split("<", 1)
                 assert end == "/%s>" % tag, line
@@ -195,8 +199,9 @@ class FakeClient:
         return not os.listdir(self.slot)
 
     def close(self) -> None:
-        """Close the shared memory."""
-        if isinstance(self.memory, mmap.mmap):
+        """Take the last report, for which the job's holder waits, and close the shared memory."""
+        if isinstance(self.memory, mmap.mmap) and not self.memory.closed:
+            self.receive()
             self.memory.close()
 
 

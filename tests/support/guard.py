@@ -15,6 +15,8 @@ from collections import defaultdict
 from pathlib import Path
 
 import psutil
+from pymw_worker.boinc import other_pid
+from pymw_worker.posix import census
 
 EVERY = 1.5  # seconds between two checks
 SOON = 0.2  # seconds after a message: of many quick tests, only one is examined
@@ -38,6 +40,18 @@ def descendants_of(process: psutil.Process, strangers: set[int]) -> list[psutil.
         descendants += children.pop(descendant.pid, [])
     strangers |= living - {descendant.pid for descendant in descendants}
     return descendants
+
+
+def behind_stand_ins(tree: list[psutil.Process]) -> list[psutil.Process]:
+    """Return the processes of the jobs whose stand-ins are in a tree: they are no descendants."""
+    found = []
+    for stand_in in tree:
+        named = other_pid.named_in(f"/proc/{stand_in.pid}/cwd")
+        with contextlib.suppress(psutil.Error):
+            # The id may be one of another namespace.
+            if named and psutil.Process(named).cmdline() == stand_in.cmdline():
+                found += [psutil.Process(pid) for pid in census.with_descendants([named])]
+    return [process for process in set(found) if process not in tree]
 
 
 def size_of(process: psutil.Process, exactly: bool) -> int:
@@ -94,6 +108,7 @@ def watch(process: psutil.Process, report: str) -> None:
             if process.status() == psutil.STATUS_ZOMBIE:  # it has lost its children during this look
                 break
             tree = [process, *descendants]
+            tree += behind_stand_ins(tree)
             hurry(tree)
             size = memory_of(tree, memory) if name else 0
             if size > memory:

@@ -6,6 +6,7 @@ import contextlib
 import os
 import pickle
 import signal
+import struct
 import subprocess
 import sys
 from collections.abc import Callable, Mapping
@@ -25,6 +26,7 @@ ROOT = Path(__file__).parents[2]
 BOOT = names.START % "__main__"
 # In a Python that the launcher has unpacked, where on Unix the task's process is a fork of the worker.
 EMBEDDED = names.START % "embedded"
+_FLOCK = "hhqqi0q"  # struct flock; the last field is the id of the lock's owner
 
 
 # Tasks record their steps in the slot folder, which is the parent of the task's folder.
@@ -240,6 +242,17 @@ def processes_in(slot: Path) -> list[int]:
             if os.fsencode(slot) in text:
                 found.append(int(entry.name))
     return found
+
+
+def worker_in(slot: Path) -> int:
+    """The worker that a client has started, behind its stand-in: it has the slot's lock."""
+    import fcntl  # not on Windows
+
+    with (slot / "boinc_lockfile").open("rb") as lock:
+        wish = struct.pack(_FLOCK, fcntl.F_WRLCK, 0, 0, 0, 0)
+        pid: int = struct.unpack(_FLOCK, fcntl.fcntl(lock, fcntl.F_GETLK, wish))[-1]
+    assert pid > 0, "no worker has locked the slot"
+    return pid
 
 
 def tasks_in(slot: Path) -> list[int]:

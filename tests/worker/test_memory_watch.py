@@ -14,7 +14,7 @@ from pymw_worker.posix import census, memory, memory_watch
 
 from tests.support.meminfo import Meminfo, score
 from tests.support.waiting import wait_for
-from tests.worker.job import Job, Jobs
+from tests.worker.job import Job, Jobs, worker_in
 
 # It holds as many megabytes as the file `size` says, and ends when that is 0.
 HOLD = """
@@ -72,7 +72,7 @@ def test_a_task_is_the_kernels_first_victim_only_while_it_is_large(jobs: Jobs, m
     assert score(task) == USUAL
     resize(job, 150)
     await_score(task, 1000)
-    assert job.process and score(job.process.pid) == USUAL
+    assert score(worker_in(job.slot)) == USUAL
     resize(job, 1)
     await_score(task, USUAL)
 

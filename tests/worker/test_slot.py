@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import shutil
 import signal
 from pathlib import Path
@@ -9,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from tests.support.waiting import wait_for
-from tests.worker.job import BOOT, COUNT, RETURN, Job, Jobs, count
+from tests.worker.job import BOOT, COUNT, RETURN, Job, Jobs, count, worker_in
 
 pytestmark = pytest.mark.slow
 
@@ -92,9 +93,10 @@ def test_a_running_worker_ends_its_task_and_leaves_the_slots_next_job_alone(jobs
     job = jobs(COUNT)
     worker = job.start()
     count(job)
-    worker.send_signal(signal.SIGSTOP)
+    pid = worker_in(job.slot)
+    os.kill(pid, signal.SIGSTOP)
     files = give_slot_to_another_job(job, jobs(RETURN, "another"))
-    worker.send_signal(signal.SIGCONT)
+    os.kill(pid, signal.SIGCONT)
     assert worker.wait(30) == 194
     assert files_in(job.slot) == files
     assert not job.path("pymw_result").exists()

@@ -62,7 +62,10 @@ def main(python=None, loaded=None):
         serve.start()
     interruption = Interruption()
     try:
-        code = run(Slot(os.getcwd()), task_options, interruption, python=python, loaded=loaded)
+        slot = Slot(os.getcwd())
+        code = _leave_stand_in(slot)
+        if code is None:
+            code = run(slot, task_options, interruption, python=python, loaded=loaded)
     except SlotLost:
         code = exit_codes.ABORTED_BY_CLIENT
     except Interrupted:
@@ -70,6 +73,23 @@ def main(python=None, loaded=None):
     except KeyboardInterrupt:  # before the signal handlers were installed
         code = _exit_after(signal.SIGINT)
     os._exit(code)  # stderr is already flushed; sys.exit would waste time on cleaning up each module
+
+
+def _leave_stand_in(slot):
+    """Under a client on Unix, continue in a new process; return an exit code if there is none."""
+    if not (slot.has_client and hasattr(os, "fork")):
+        return None
+    from pymw_worker.boinc import stand_in
+
+    try:
+        stand_in.begin(slot.folder)
+    except EnvironmentError:
+        error = sys.exc_info()[1]
+        try:
+            return _give_back(slot, clients.connect(slot.folder, Clock()), error)
+        except EnvironmentError:
+            return _postpone(slot, _RETRY, message_of(error))
+    return None
 
 
 def parse(arguments):
@@ -167,7 +187,7 @@ def _supervise(slot, task_options, interruption, python, loaded):
 
 
 def _give_back(slot, client, error):
-    """Return the exit code of a job whose options cannot be read. Raises the error if the job may wait."""
+    """Return the exit code of a job that cannot begin. Raises the error if the job may wait."""
     may_have_saved = workspace.may_exist(slot.path(names.STATE))
     refusal = slot.has_client and postponing.refusal(error, slot, client, may_have_saved)
     if not refusal:

@@ -48,12 +48,22 @@ def computing(layout: Layout, url: str, processors: int) -> Iterator[None]:
     # The client ends with the thread that has started it, so one thread does all.
     thread = threading.Thread(target=_keep_running, args=(layout, url, processors, stopped), name="client")
     thread.daemon = True
+    _adopt_orphans(True)
     thread.start()
     try:
         yield
     finally:
         stopped.set()
         thread.join(2 * _STOP_SECONDS)  # longer only while it downloads BOINC, when no client runs yet
+        _adopt_orphans(False)
+
+
+def _adopt_orphans(is_wanted: bool) -> None:
+    """Each job leaves an orphan, which a container's first process may never collect."""
+    if sys.platform == "linux":
+        from pymw_worker.posix import process  # noqa: PLC0415  # Windows cannot import it
+
+        process.adopt_orphans(is_wanted)
 
 
 def _keep_running(layout: Layout, url: str, processors: int, stopped: threading.Event) -> None:
@@ -119,7 +129,7 @@ def _spelled_for_client(folder: Path) -> str:
 
 
 def _watch(client: ClientProcess, layout: Layout, url: str, stopped: threading.Event) -> None:
-    """Wake the client and trim its logs, until it ends or `stopped` is set. Warn once if it gets no reply."""
+    """Wake and tend the client, until it ends or `stopped` is set. Warn once if it gets no reply."""
 
     def wait(condition: Callable[[], bool], seconds: float) -> bool:
         """Return whether the condition holds, or does not matter any more, within `seconds`."""
@@ -127,6 +137,7 @@ def _watch(client: ClientProcess, layout: Layout, url: str, stopped: threading.E
         while client.is_running and not condition() and not stopped.wait(_LOOK_SECONDS):
             client.wake()
             client.trim_logs()
+            client.collect_orphans()
             if time.monotonic() > deadline:
                 return False
         return True

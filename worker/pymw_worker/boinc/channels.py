@@ -1,5 +1,7 @@
 """The channels between client and application: text in memory that both share (lib/app_ipc.h)."""
 
+MEMORY_FILE = "boinc_mmap_file"  # in the slot; Windows has no file
+
 SIZE = 1024
 TOTAL = 8 * SIZE
 LONGEST = SIZE - 2  # bytes of text; one byte is the flag, one the NUL that ends the text
@@ -36,9 +38,13 @@ class Channel(object):
         """Return the text in the channel as str, and free the channel; None if it is empty."""
         if not self.is_full():
             return None
-        text = self._memory[self._text_at : self._end].split(_NUL, 1)[0].decode("latin-1")
+        text = self.last_text()
         self._memory[self._flag_at : self._text_at] = _EMPTY
         return text
+
+    def last_text(self):
+        """Return the text that was sent last, also if it has been read."""
+        return self._memory[self._text_at : self._end].split(_NUL, 1)[0].decode("latin-1")
 
     def send(self, text):
         """Write ASCII text if the channel is free; return whether it was. False is not an error."""
@@ -48,3 +54,8 @@ class Channel(object):
         self._memory[self._text_at : self._text_at + len(data)] = data
         self._memory[self._flag_at : self._text_at] = _FULL
         return True
+
+    def send_again(self, first):
+        """Send the last text again with another first character, also if it has not been read yet."""
+        self._memory[self._text_at : self._text_at + 1] = first.encode("ascii")
+        self._memory[self._flag_at : self._text_at] = _FULL

@@ -4,10 +4,10 @@ import os
 import re
 import sys
 
-from pymw_worker.boinc import channels, init_data, shared_memory
+from pymw_worker.boinc import channels, init_data, other_pid, shared_memory
 from pymw_worker.boinc.init_data import InitData
 from pymw_worker.boinc.shared_memory import NoSharedMemory, host
-from pymw_worker.system import durable
+from pymw_worker.system import ancestors, durable
 from pymw_worker.system.stderr import say
 
 # A client's requests. GONE is not sent: the worker notices that the client is dead or silent.
@@ -117,6 +117,7 @@ class Client(object):
 
     def requests(self):
         """Return the client's new requests in the order to obey them. Call it ten times a second."""
+        ancestors.follow_holder()  # the requests may be those of the job's next start
         text = ""
         if self._control is not None:
             text = self._control.receive() or ""
@@ -144,12 +145,16 @@ class Client(object):
         if self._status is None:
             return True
         start, end = self._range
-        return self._status.send(
+        text = (
             "<current_cpu_time>%.9e</current_cpu_time>\n"
             "<checkpoint_cpu_time>%.9e</checkpoint_cpu_time>\n"
             "<want_network>0</want_network>\n"
             "<fraction_done>%e</fraction_done>\n" % (cpu, checkpoint_cpu, start + fraction * (end - start))
         )
+        if ancestors.holder() is not None:
+            ancestors.follow_holder()  # or the client would get an id that is free
+            text = other_pid.lines(ancestors.holder()) + text
+        return self._status.send(text)
 
     def send(self, variety, message, is_last=False):
         """Send the project a trickle-up message through the client; return False if that failed.

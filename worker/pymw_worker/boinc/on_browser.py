@@ -2,7 +2,7 @@
 
 import os
 
-MEMORY_FILE = "boinc_mmap_file"
+from pymw_worker.boinc.channels import MEMORY_FILE
 
 
 def attach(folder, init_data):

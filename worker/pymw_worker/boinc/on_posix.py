@@ -6,7 +6,8 @@ import mmap
 import os
 import sys
 
-MEMORY_FILE = "boinc_mmap_file"
+from pymw_worker.boinc.channels import MEMORY_FILE
+from pymw_worker.system import ancestors
 
 
 def attach(folder, init_data):
@@ -89,14 +90,19 @@ class ClientProcess(object):
 
     def __init__(self, pid):
         self._pid = pid
-        self._is_parent = os.getppid() == pid
+        self._is_starter = ancestors.starter() == pid
 
     def alive(self):
-        """Return whether it is alive. If it is the parent process, no other can be mistaken for it."""
-        if self._is_parent:
-            return os.getppid() == self._pid
-        try:
-            os.kill(self._pid, 0)
-        except OSError:
-            return sys.exc_info()[1].errno != errno.ESRCH
-        return True
+        """Return whether it is alive. If it has started the job itself, no other can be mistaken for it."""
+        if self._is_starter:
+            return ancestors.starter() == self._pid
+        return exists(self._pid)
+
+
+def exists(pid):
+    """Return whether a process has this id."""
+    try:
+        os.kill(pid, 0)
+    except OSError:
+        return sys.exc_info()[1].errno != errno.ESRCH
+    return True

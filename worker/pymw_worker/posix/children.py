@@ -6,10 +6,6 @@ has ended counts as another program's, and a worker that runs one job after anot
 good. Linux still lists an ended process, with its time, until the parent collects it. Such a zombie has no
 memory and no files, only its id. A worker that stays therefore keeps its zombies, and the client counts
 right.
-
-Zombies are not harmless, so only a client that may pause gets them. When a client asks a job to quit, it
-notes the ids of the job's descendants, and kills these ids after the job has ended (client/app_control.cpp).
-If the system's ids have wrapped around, other processes of the client's user may have them by then.
 """
 
 import os
@@ -97,12 +93,6 @@ def keep_zombies():
         return
     if _waitid_number():
         _keeping[:] = [most_zombies(os.sysconf("SC_NPROCESSORS_ONLN"), process_limit.room())]
-
-
-def keep_none():
-    """After `keep_zombies`: collect all ended children after all, beginning with the next `collect`."""
-    if _keeping:
-        _keeping[:] = [0]
 
 
 def most_zombies(workers, room):

@@ -16,7 +16,6 @@ from pymw_worker.system.clock import Clock
 
 _HIGHEST_SCORE = "1000"  # proc_pid_oom_score_adj(5)
 _SCORE = "/proc/%d/oom_score_adj"
-_WORKER = "pymw_worker"  # in the command line of every worker
 
 _IDLE = 16 << 20  # bytes that an idle Python holds; forks share most of them
 _CAUSE = 0.1  # of the memory, which our processes must hold together
@@ -129,9 +128,9 @@ class MemoryWatch(object):
             self._usual_score = None
 
 
-def of_worker():
-    """Return the watch of a worker: for its task's, kept and warm processes."""
-    return MemoryWatch(lambda: census.descendants(()) or [], _of_other_workers)
+def of_worker(neighbours):
+    """Return the watch of a worker: for its task's, kept and warm processes. See MemoryWatch."""
+    return MemoryWatch(lambda: census.descendants(()) or [], neighbours)
 
 
 def is_short(supplies):
@@ -174,13 +173,6 @@ def _hold_enough(pids, sizes, total):
 
 def _sizes(pids):
     return [max(0, memory.held_by(pid) - _IDLE) for pid in pids]
-
-
-def _of_other_workers():
-    """Return the descendants of each other worker that this one's client has started."""
-    siblings = [pid for pid in census.children_of(os.getppid()) if pid != os.getpid()]
-    workers = [pid for pid in siblings if _WORKER in control_groups.read("/proc/%d/cmdline" % pid)]
-    return [census.with_descendants(census.children_of(pid)) for pid in workers]
 
 
 def _set_score(pid, score):

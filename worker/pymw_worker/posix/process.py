@@ -12,7 +12,6 @@ import signal
 import sys
 import time
 
-from pymw_worker import names
 from pymw_worker.formats.log import KEPT, PIECE, Tail
 from pymw_worker.posix import census, children
 from pymw_worker.posix.autogroups import Autogroups
@@ -282,18 +281,16 @@ def _has_processes(group):
     return True
 
 
-def adopt_orphans():
+def adopt_orphans(is_wanted=True):
     """Linux: let processes whose parent has ended become children of this process, so that it finds them.
 
     Call it before a tree is started; more than once is harmless.
     """
     if sys.platform.startswith("linux"):
-        if os.environ.pop(names.SUBREAPER_VARIABLE, "") == str(os.getpid()):
-            return
         try:
             import ctypes
 
-            ctypes.CDLL(None).prctl(_PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
+            ctypes.CDLL(None).prctl(_PR_SET_CHILD_SUBREAPER, int(is_wanted), 0, 0, 0)
         except (ImportError, AttributeError, EnvironmentError):
             pass  # an old kernel, or a Python without ctypes: they are found by their process group
 

@@ -22,11 +22,6 @@ class Over(Exception):
     """The stay has reached its end. The message says why."""
 
 
-def may_pause(client, preferences):
-    """Return whether the client may take the time of ended processes for another program's, and pause."""
-    return client.version >= _FIRST_THAT_PAUSES and preferences.yields_to_programs
-
-
 def turn_of(client, preferences):
     """Return a number that is equal for stays that must end in the same moment.
 
@@ -35,7 +30,7 @@ def turn_of(client, preferences):
     only once. Since 8.2.8 it ignores a drop of its jobs' time, but on many processors the other jobs make up
     for the drop of one (lib/procinfo.cpp).
     """
-    if may_pause(client, preferences):
+    if client.version >= _FIRST_THAT_PAUSES and preferences.yields_to_programs:
         return client.computer
     return client.computer + client.slot
 

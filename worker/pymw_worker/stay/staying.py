@@ -42,9 +42,6 @@ from pymw_worker.system import durable
 from pymw_worker.system.stderr import say
 from pymw_worker.text import message_of, to_text
 
-if sys.platform.startswith("linux"):
-    from pymw_worker.posix import children
-
 _KEEP_AFTER = 1.0  # seconds by which the answer to a result may be late, before the result goes to the disk
 # Another worker's guest may wait for the memory of this one's idle processes, and only an answer can say so.
 _LONGEST_PAUSE_TO_KEEP = 12.0  # seconds between heartbeats
@@ -86,8 +83,6 @@ class Stay(object):
         self._sent_message = None  # in the beat that is under way
         self._guests = 0
         self._cpu = 0.0
-        if sys.platform.startswith("linux") and not self._needs_zombies():
-            children.keep_none()
 
     def attend_own_task(self, journal):
         """Keep in touch with the project, as OwnHeartbeat.attend does; return whether it needs the task."""
@@ -140,10 +135,6 @@ class Stay(object):
         self._lease.take_no_more()
         self._is_open = self._contact.is_patient = True
         return self._stay(lambda: self._serve(self._run_guest(job, True)))
-
-    def _needs_zombies(self):
-        settings = self._contact.settings
-        return settings is not None and lease.may_pause(self._client, settings.preferences)
 
     def _new_starter(self, room):
         return warm.starter(room, self._client, lambda: self._attend_guest() is None)

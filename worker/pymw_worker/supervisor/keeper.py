@@ -8,7 +8,7 @@ import sys
 
 from pymw_worker import names
 from pymw_worker.posix import memory_watch
-from pymw_worker.supervisor import workspace
+from pymw_worker.supervisor import neighbours, workspace
 from pymw_worker.supervisor.kept_folder import KeptFolder
 
 MOST_KEPT = 2  # processes: a program may alternate between two functions
@@ -39,7 +39,7 @@ class Keeper(object):
         self.needed = self.job_memory = 0
         self.room = disk / _SHARE_OF_DISK if disk else _NO_LIMIT
         self.make_starter = None
-        self.watch = memory_watch.of_worker()
+        self.watch = memory_watch.of_worker(neighbours.processes)
         self._folders = []  # the most recently used last
         self._ended_cpu = 0.0
 

@@ -44,6 +44,7 @@ from pymw_worker.supervisor import (
     kills,
     live,
     lost_inputs,
+    neighbours,
     postponing,
     process,
     python_process,
@@ -151,7 +152,7 @@ class Supervisor(object):
         self._leftovers = Leftovers(slot.has_client and sys.platform.startswith("linux"))
         self._scratch = self._workspace.scratch
         self._kills = kills.Kills(self._workspace, client)
-        self._memory = keeper.watch if keeper else memory_watch.of_worker()
+        self._memory = keeper.watch if keeper else memory_watch.of_worker(neighbours.processes)
         self._shortage = kills.ShortageSign(self._workspace)
         self._gives_way = slot.has_client and not kills.is_in_batch_job()
         self._suspended = False

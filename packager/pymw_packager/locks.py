@@ -6,18 +6,14 @@ import contextlib
 import os
 import sys
 import tempfile
-import time
 from collections.abc import Iterator
 from pathlib import Path
 
-if sys.platform == "win32":
-    import msvcrt
-else:
+if sys.platform != "win32":
     import fcntl
 
 # A file in the folder, so that it is not empty. On Windows it is open while in use, and renamed afterwards.
 _IN_USE, _LEFT = "in_use", "left"
-_POLL_SECONDS = 0.1
 
 
 def lock(handle: int, *, wait: bool = True) -> bool:
@@ -51,27 +47,19 @@ def locked(folder: Path) -> Iterator[None]:
 
     On a file system without locks, both do all of it. Raises OSError if the folder is missing.
     """
+    import filelock  # noqa: PLC0415  only builds need it
+
     if sys.platform == "win32":
         handle = os.open(folder / ".lock", os.O_CREAT | os.O_RDWR)
     else:
         handle = os.open(folder, os.O_RDONLY)
     try:
         with contextlib.suppress(OSError):
-            _wait_for(handle)
+            # Not FileLock: it needs a writable folder, and adds an audit hook that slows the user's program.
+            filelock.lock_descriptor(handle)
         yield
     finally:
         os.close(handle)
-
-
-def _wait_for(handle: int) -> None:
-    if sys.platform == "win32":
-        while True:  # until the holder is done, or dead
-            with contextlib.suppress(PermissionError):
-                msvcrt.locking(handle, msvcrt.LK_NBLCK, 1)
-                return
-            time.sleep(_POLL_SECONDS)
-    else:
-        lock(handle)
 
 
 def hold(folder: Path) -> int:

@@ -13,6 +13,8 @@ def native_program(platform: Platform) -> bytes:
         head = struct.pack("<4sBBB9xHHI", b"\x7fELF", size, 1, 1, 2, machine, 1)
     elif platform.executable_format == "PE":
         head = b"MZ".ljust(0x3C, b"\0") + struct.pack("<I4sH", 0x40, b"PE\0\0", machine)
+        magic, size = (0x10B, 224) if platform.bits == 32 else (0x20B, 240)  # of the optional header
+        head += struct.pack(f"<14xH2xH{size - 2}x", size, magic)
     else:
         head = struct.pack("<II", 0xFEEDFACE if platform.bits == 32 else 0xFEEDFACF, machine)
     return head.ljust(256, b"\0") + b"API_VERSION_7.20.0\0"

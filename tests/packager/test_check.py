@@ -169,7 +169,7 @@ DAMAGES: list[tuple[str, Callable[[Path], object]]] = [
         r"exe is PE for Windows, 64-bit x86, not for Windows, 32-bit x86",
         lambda f: exchange(only(f, "*.exe"), native_program(WINDOWS), native_program(load("windows_x86_64"))),
     ),
-    (r"does not hold the text API_VERSION_7\.20\.0", lambda f: flip(only(f, "*.exe"), 260)),
+    (r"does not hold the text API_VERSION_7\.20\.0", lambda f: flip(only(f, "*.exe"), 316)),
     (r"exe has no execute permission", lambda f: only(f, "*.exe").chmod(0o644)),
     (r"has api_version '7\.2' instead of 7\.20\.0", lambda f: rewrite(f / "version.xml", "7.20.0", "7.2")),
     (

@@ -4,9 +4,8 @@ Layouts and numbers are those of `<mach-o/fat.h>` and `<mach-o/loader.h>`. Code 
 parts of a universal file and stay valid.
 """
 
-import struct
-
 from pymw_packager.errors import FormatError
+from pymw_packager.executables.reading import damage_context, stream_of
 
 FAT_MAGIC = 0xCAFEBABE  # also of Java classes, whose next word is larger than any count of processors
 FAT_MAGIC_64 = 0xCAFEBABF
@@ -26,20 +25,21 @@ def thin(content: bytes, cputype: int, name: str) -> bytes:
     Raises:
         FormatError: the file has no program for this processor, or is damaged.
     """
-    if len(content) < 8:
-        return content
-    magic, count = struct.unpack_from(">II", content)
+    from macholib import mach_o  # noqa: PLC0415  few programs need it
+
+    magic = int.from_bytes(content[:4], "big")
     if magic not in (FAT_MAGIC, FAT_MAGIC_64):
         return content
-    entry = struct.Struct(">iiII4x" if magic == FAT_MAGIC else ">iiQQ8x")
-    if 8 + count * entry.size > len(content):
-        raise FormatError(f"{name} is a damaged universal Mach-O file; fetch it again.")
-    for index in range(count):
-        kind, _, offset, size = entry.unpack_from(content, 8 + index * entry.size)
-        if kind == cputype:
-            if offset + size > len(content):
+    entry = mach_o.fat_arch if magic == FAT_MAGIC else mach_o.fat_arch64
+    with damage_context(name, "universal Mach-O file"):
+        stream = stream_of(content)
+        header = mach_o.fat_header.from_fileobj(stream)
+        parts = [entry.from_fileobj(stream) for _ in range(header.nfat_arch)]
+    for part in parts:
+        if part.cputype == cputype:
+            if part.offset + part.size > len(content):
                 raise FormatError(f"{name} is a truncated universal Mach-O file; fetch it again.")
-            return content[offset : offset + size]
+            return content[part.offset : part.offset + part.size]
     raise FormatError(f"{name} has no program for CPU type {cputype:#x}; name an interpreter that has one.")
 
 
@@ -53,25 +53,18 @@ def needed(content: bytes, name: str) -> tuple[str, ...]:
     Raises:
         FormatError: it is another kind of file, or damaged.
     """
-    try:
-        return _needed(content)
-    except (struct.error, ValueError) as error:
-        raise FormatError(f"{name} is not a readable Mach-O file ({error}); fetch it again.") from error
+    from macholib import mach_o  # noqa: PLC0415
+    from macholib.MachO import MachOHeader  # noqa: PLC0415  its class MachO only opens paths
 
-
-def _needed(content: bytes) -> tuple[str, ...]:
-    magic, count = struct.unpack_from("<I12xI", content)
-    if magic not in HEADER_SIZES:
-        raise ValueError("not little-endian Mach-O")
-    offset = HEADER_SIZES[magic]
-    names = []
-    for _ in range(count):
-        command, size = struct.unpack_from("<II", content, offset)
-        if size < 8 or offset + size > len(content):
-            raise ValueError(f"no load command at byte {offset}")
-        if command in LOAD_LIBRARY:
-            (start,) = struct.unpack_from("<I", content, offset + 8)
-            text = content[offset + start : offset + size]
-            names.append(text[: text.index(b"\0")].decode())
-        offset += size
-    return tuple(names)
+    layouts = {mach_o.MH_MAGIC: mach_o.mach_header, mach_o.MH_MAGIC_64: mach_o.mach_header_64}
+    magic = int.from_bytes(content[:4], "little")
+    with damage_context(name, "Mach-O file"):
+        if magic not in layouts:
+            raise ValueError("not little-endian Mach-O")
+        stream = stream_of(content)
+        header = MachOHeader(
+            None, stream, 0, len(content), magic, layouts[magic], "<", allow_unknown_load_commands=True
+        )
+        if header.total_size > len(content):
+            raise ValueError("it is cut off")
+        return tuple(path for _, _, path in header.walkRelocatables(lambda command: command in LOAD_LIBRARY))

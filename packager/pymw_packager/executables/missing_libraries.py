@@ -95,7 +95,7 @@ def _is_in_package(path: str) -> bool:
 def needed(content: bytes, path: str, platform: Platform) -> list[str]:
     """Return the names of the required libraries, without those of the operating system."""
     if platform.system == "windows":
-        return [name.lower() for name in pe.links(content, path).needed if NOT_IN_WINDOWS.fullmatch(name)]
+        return [name.lower() for name in pe.needed(content, path) if NOT_IN_WINDOWS.fullmatch(name)]
     if platform.system == "macos":
         own = macho.thin(content, platform.executable_machine, path)
         return [name for name in macho.needed(own, path) if not name.startswith(IN_MACOS)]

@@ -46,8 +46,8 @@ def forwarder(library: bytes, stem: str) -> bytes:
     Raises:
         FormatError: the other library cannot be read.
     """
-    links = pe.links(library, f"{stem}.dll")
-    return leading({name: f"{stem}.{name}" for name in links.offered}, links.machine, NAME)
+    exports = pe.exports(library, f"{stem}.dll")
+    return leading({name: f"{stem}.{name}" for name in exports.names}, exports.machine, NAME)
 
 
 def leading(names: Mapping[str, str], machine: int, file_name: str) -> bytes:

@@ -148,21 +148,11 @@ def _needs(package: Package, platform: Platform) -> Mapping[str, Sequence[str]]:
         for name, content in _compiled_files(package):
             with suppress(FormatError):  # a library for another system, which is never loaded there
                 if platform.system == "windows":  # with the package's own, which may lack one in turn
-                    needs[name] = pe.links(content, name).needed
+                    needs[name] = pe.needed(content, name)
                 else:
                     needs[name] = missing_libraries.needed(content, name, platform)
         store.remember(key, needs)
     return needs
-
-
-class _Mapped(mmap.mmap):
-    """A file that the readers of programs can take for bytes. Libraries for GPUs have a gigabyte."""
-
-    def index(self, part: bytes, start: int) -> int:
-        position = self.find(part, start)
-        if position < 0:
-            raise ValueError("a name has no end")
-        return position
 
 
 def _compiled_files(package: Package) -> Iterator[tuple[str, bytes]]:
@@ -174,6 +164,7 @@ def _compiled_files(package: Package) -> Iterator[tuple[str, bytes]]:
     for name, file in package.source.files.items():
         if is_compiled(name) and file.size:
             with Path(file.path).open("rb") as stream:
-                content = _Mapped(stream.fileno(), 0, access=mmap.ACCESS_READ)
+                # Libraries for GPUs have a gigabyte.
+                content = mmap.mmap(stream.fileno(), 0, access=mmap.ACCESS_READ)
             with content:
                 yield name, cast(bytes, content)

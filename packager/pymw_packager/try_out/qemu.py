@@ -63,5 +63,5 @@ def move_loader(platform: Platform, tree: Path) -> bool:
     loader = tree / "lib/ld.so"
     if platform.debian_architecture != "armhf" or not loader.is_file():
         return False
-    loader.write_bytes(elf.aligned(loader.read_bytes(), 2 * _ARM_LOADER_ADDRESS))
+    loader.write_bytes(elf.aligned(loader.read_bytes(), 2 * _ARM_LOADER_ADDRESS, loader.name))
     return True

@@ -4,6 +4,7 @@ import io
 import shutil
 import struct
 import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -36,8 +37,8 @@ def test_links_are_those_that_readelf_sees(fixture: str, request: pytest.Fixture
 
 def test_only_programs_name_a_loader(i686_runtime: Runtime) -> None:
     program = elf.links((i686_runtime.folder / "bin/python").read_bytes(), "python")
-    assert (program.machine, program.loader) == (3, "/lib/ld-linux.so.2")
-    assert elf.links((i686_runtime.folder / "lib/libc.so.6").read_bytes(), "libz").machine == 3
+    assert program.loader == "/lib/ld-linux.so.2"
+    assert elf.links((i686_runtime.folder / "lib/libz.so.1").read_bytes(), "libz").loader == ""
 
 
 def test_a_damaged_elf_file_is_one_sentence(x86_64_runtime: Runtime) -> None:
@@ -76,7 +77,7 @@ def test_a_universal_file_without_the_processor_or_damaged_is_one_sentence() -> 
         macho.thin(content, ARM64, "some.dylib")
     with pytest.raises(FormatError, match="truncated"):
         macho.thin(content[:4100], X86_64, "some.dylib")
-    with pytest.raises(FormatError, match="damaged"):
+    with pytest.raises(FormatError, match="not a readable universal"):
         macho.thin(content[:20], X86_64, "some.dylib")
 
 
@@ -112,7 +113,7 @@ def test_a_damaged_library_is_read_or_is_one_sentence(
         damaged[place % len(whole)] = value
     for content in (bytes(damaged), bytes(damaged[:end])):
         try:
-            pe.links(content, "library") if windows else needed(platform, content)
+            pe.needed(content, "library") if windows else needed(platform, content)
         except FormatError as error:
             assert str(error).startswith("library is not a readable ")
             assert str(error).endswith("; fetch it again.") and "\n" not in str(error)
@@ -123,3 +124,14 @@ def test_a_file_that_is_cut_off_is_damaged() -> None:
         content = linked(load(platform), "libz")
         with pytest.raises(FormatError):
             needed(platform, content[:-2])
+    with pytest.raises(FormatError, match="cut off"):
+        pe.needed(native_programs.launcher("windows_x86_64").read_bytes()[:5000], "library")
+
+
+def test_reading_a_library_runs_no_script_of_the_user(tmp_path: Path) -> None:
+    for name in ("code.py", "cmd.py"):
+        (tmp_path / name).write_text("raise SystemExit('it ran')")
+    (tmp_path / "library").write_bytes(linked(load("x86_64-pc-linux-gnu"), "libz"))
+    program = "from pymw_packager.executables import elf; print(elf.links(open('library', 'rb').read(), ''))"
+    done = subprocess.run([sys.executable, "-c", program], cwd=tmp_path, capture_output=True, check=False)
+    assert b"libz" in done.stdout, done.stderr

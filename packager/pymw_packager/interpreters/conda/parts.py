@@ -176,7 +176,7 @@ def _needed(content: bytes, name: str) -> list[str]:
         if content.startswith(elf.MAGIC):
             return list(elf.links(content, name).needed)
         if content.startswith(b"MZ"):
-            return [library.lower() for library in pe.links(content, name).needed]
+            return [library.lower() for library in pe.needed(content, name)]
         return [PurePosixPath(path).name for path in macho.needed(content, name)]
     except FormatError:  # `--check` reports it
         return []
@@ -200,7 +200,7 @@ def _parts_of(file: Path, package: str) -> Mapping[str, bytes]:
         if path := _place(member.name, package):
             if member.isreg():
                 content = read()
-                parts[path] = elf.stripped(content) if content.startswith(elf.MAGIC) else content
+                parts[path] = elf.stripped(content, path) if content.startswith(elf.MAGIC) else content
             elif path.startswith(("libraries/", "glibc/")):
                 links[path] = str(PurePosixPath(path).with_name(PurePosixPath(member.linkname).name))
     for path, target in links.items():

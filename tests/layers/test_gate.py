@@ -148,9 +148,9 @@ def test_data_is_not_taken_for_a_secret(content):
     assert reason(str(write("a.txt", content))) == ""
 
 
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-16", "cp1252"])
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
 def test_pymwignore_keeps_files_even_if_they_are_listed(encoding):
-    write(".pymwignore", "# é\r\n*.sav\r\nnotes/\r\n!keep.sav\r\ndata\\raw\r\n!\r\n".encode(encoding))
+    write(".pymwignore", "# é\r\n*.sav\r\nnotes/\r\n!keep.sav\r\ndata/raw\r\n!\r\n".encode(encoding))
     write("data/.pymwignore", "/own.csv")
     kept = ["a.SAV", "data/notes/a.txt", "data/raw/a.csv", "data/own.csv"]
     sent = ["keep.sav", "own.csv", "data/b.csv"]
@@ -174,21 +174,31 @@ def test_pymwignore_keeps_files_even_if_they_are_listed(encoding):
         "$HOME/data/patients.csv",
         "file://{here}/data/patients.csv",
         "../{name}/data/patients.csv",
-        "{name}/data/patients.csv",
         '"C:\\Users\\me\\old study\\data\\patients.csv"',
         ".\\data\\patients.csv",
         "- 'data/patients.csv',",
         "notes.doc, patients.csv",
         "notes.doc patients.csv (not for the others)",
         "patients.{{csv,sav}}",
-        "data/patients",
+        "/Volumes/old disk/study/data/patients.csv",
+        "\u202adata/patients.csv",
     ],
 )
-def test_a_line_of_pymwignore_keeps_what_its_writer_has_meant(line, tmp_path, monkeypatch):
-    monkeypatch.setenv("HOME", str(tmp_path))
+def test_a_line_of_pymwignore_that_would_miss_its_file_stops_the_program(line, tmp_path):
+    write("data/patients.csv", "1")
+    write(".pymwignore", "*.sav\n" + line.format(here=tmp_path, name=tmp_path.name))
+    with pytest.raises(ArgumentError, match=r"line 2 of .*\.pymwignore, .* would not keep its files at home"):
+        published(["data/"])
+
+
+USUAL_LINES = "  # mine\nmy data.csv\n$RECYCLE.BIN/\n~$*\n*.py[cod]\n.env\n/build/lib/\n\\#*\\#\nit's.txt\n\n"
+
+
+@pytest.mark.parametrize("line", ["/data/patients.csv ", "{name}/data/patients.csv", "data/patients"])
+def test_the_usual_lines_of_git_are_no_errors(line, tmp_path):
     for name in ("data/patients.csv", "data/public.csv", "data/my data.csv", "data/data.csv"):
         write(name, "1")
-    write(".pymwignore", "my data.csv\n$RECYCLE.BIN/\n~$*\n" + line.format(here=tmp_path, name=tmp_path.name))
+    write(".pymwignore", USUAL_LINES + line.format(name=tmp_path.name))
     assert published(["data/"]) == ["data/data.csv", "data/public.csv"]
 
 
@@ -213,7 +223,7 @@ def test_a_suffix_in_pymwignore_keeps_its_files_but_a_word_is_no_stem():
 )
 def test_pymwignore_counts_as_people_spell_it_and_editors_save_it(name):
     kept = ["data/scan[1].csv", "data/cafe\u0301.csv"]
-    write(name, b"data/scan[1].csv\n" + b"data/caf\xc3\xa9.csv\n" + "b.csv\r\n".encode("utf-16-le"))
+    write(name, b"data/scan[1].csv\n" + b"data/caf\xc3\xa9.csv\n" + b"b.csv\r\n")
     assert [reason(str(write(each, "1"))) for each in [*kept, "data/b.csv", "data/a.csv"]] == [
         IGNORED
     ] * 3 + [""]
@@ -234,19 +244,25 @@ def test_an_ignore_file_that_is_saved_while_the_program_runs_counts():
 def test_pymwignore_beside_the_program_keeps_files_above_it(monkeypatch):
     for name in ("data/a.csv", "data/b.csv", "data/c.csv"):
         write(name, "1")
-    write("src/.pymwignore", "../data/a.csv\ndata/b.csv")
+    write("src/.pymwignore", "a.csv\ndata/b.csv")
     monkeypatch.chdir("src")
     assert published(["../data"]) == ["data/c.csv"]
 
 
 @pytest.mark.parametrize(
     ("content", "message"),
-    [("*.sav\n$NO_SUCH_STUDY/a.csv", "line 2 of"), ("{\\rtf1\\ansi a.csv}", "save it as plain text")],
+    [
+        ("*.sav\n$NO_SUCH_STUDY/a.csv", "line 2 of"),
+        ("{\\rtf1\\ansi a.csv}", "save it as plain text"),
+        ("*.sav\nŁódź.csv".encode("cp1250"), "line 2 .* save it as UTF-8"),
+        (b"*.sav\n" + "b.csv".encode("utf-16-le"), "line 2 .* save it as UTF-8"),  # PowerShell's >>
+    ],
 )
-def test_nothing_leaves_if_pymwignore_is_unclear(content, message, caplog):
+def test_nothing_leaves_if_pymwignore_is_unclear(content, message):
     write(".pymwignore", content)
     write("data/public.csv", "1")
-    assert published(["data/"]) == [] and message in caplog.text and "files=" not in caplog.text
+    with pytest.raises(ArgumentError, match=message):
+        published(["data/"])
 
 
 @pytest.mark.slow
@@ -278,7 +294,10 @@ def test_a_line_of_pymwignore_keeps_all_that_git_would():
     for _ in range(rounds(200, 2000)):
         line = "".join(chance.choices(pieces, k=chance.randint(1, 5)))
         write(".pymwignore", line)
-        kept = {name for name in names if reason(name)}
+        try:
+            kept = {name for name in names if reason(name)}
+        except private_files.IgnoreFileError:
+            continue
         assert kept >= set(GitIgnoreSpec.from_lines([line]).match_files(names)), line
 
 

@@ -408,6 +408,8 @@ def reason_to_keep(name: str, path: Path, is_listed: bool = False) -> str:
     try:
         reason = private_files.reason_by_place(name, path, is_listed)
         return reason or _reason_by_content(name, path, is_listed, (stamp(path), own_keys.count()))
+    except private_files.IgnoreFileError as error:
+        raise ArgumentError(str(error)) from None
     except OSError as error:
         raise ArgumentError(f"the file {path} cannot be sent: {error.strerror}") from error
 

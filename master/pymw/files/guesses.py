@@ -29,7 +29,9 @@ from pymw.system import files
 _PATIENCE = 60.0  # seconds
 _SHOWN = 20  # guesses on the screen
 _QUESTION = "Send them? [y]es, [a]ll that this program guesses, [n]o and add them to .pymwignore: "
-_ESCAPES = str.maketrans({"*": "[*]", "?": "[?]", "[": "\\["})
+_ESCAPES = str.maketrans({"*": "[*]", "?": "[?]", "[": "\\[", "#": "\\#"})
+# The ignore file would take these for a list, quotes or a mistake, at least once the file is removed.
+_ESCAPES |= str.maketrans(dict.fromkeys(",; \t\\\"'`\u2018\u201c\ufeff\u200b\u202a", "?"))
 
 
 class Consent:

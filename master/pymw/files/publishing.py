@@ -90,7 +90,10 @@ def _reasons_to_keep(box: container.Container, code: CodeBundle, options: Option
 
 
 def _reason_to_keep_member(member: str, content: bytes, path: Path | None, is_listed: bool) -> str:
-    reason = private_files.reason_to_keep_bytes(_name_of(member), content, path, is_listed)
+    try:
+        reason = private_files.reason_to_keep_bytes(_name_of(member), content, path, is_listed)
+    except private_files.IgnoreFileError as error:
+        raise ArgumentError(str(error)) from None
     if reason or is_listed or not member.startswith(bundle.FILES):
         return reason
     return private_files.reason_to_keep_script(_name_of(member), content)

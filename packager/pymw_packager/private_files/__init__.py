@@ -22,6 +22,7 @@ from pymw_packager.private_files import ignore_files, own_keys, secret_rules
 
 OWN_KEY = "it has one of PyMW's keys"
 IGNORED = ignore_files.IGNORED
+IgnoreFileError = ignore_files.IgnoreFileError
 SECRET = "it may hold a secret"
 UNUSED_TABLE = "it is a table that the code does not name"
 

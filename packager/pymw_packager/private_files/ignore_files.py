@@ -1,13 +1,11 @@
-"""Reads `.pymwignore`, which has the syntax of `.gitignore`; ignore_lines.py adds what people mean by a line.
+"""Reads `.pymwignore`, which has the syntax of `.gitignore`. ignore_lines.py refuses doubtful lines.
 
 As in git, such a file applies to all that is below its folder, and the nearest one decides. Those of the
-program also apply to files elsewhere: by their paths, and by their names in the task, as in the user's
-packages.
+program also apply to files elsewhere, by their names in the task, as in the user's packages.
 """
 
 from __future__ import annotations
 
-import codecs
 import os
 import re
 import sys
@@ -16,8 +14,9 @@ import unicodedata
 from collections.abc import Iterator
 from functools import lru_cache
 from pathlib import Path
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING
 
+from pymw_packager.errors import FormatError
 from pymw_packager.files import decoded
 from pymw_packager.private_files import ignore_lines
 
@@ -37,16 +36,13 @@ _SPELLINGS = re.compile(
 # A folder is not listed anew for each of its files. Its listing serves for a time that grows with its size.
 _SECONDS_PER_ENTRY = 1e-4
 _DOCUMENTS = (b"{\\rtf", b"PK\x03\x04", b"\xd0\xcf\x11\xe0")
-_INVISIBLE = re.compile("[\0\ufeff\u200b\u202a]")  # these come along when a path is copied
 _HASH_OF_FOLDER = re.compile(r"\A[0-9a-f]{8}/")  # begins the name of a listed file from elsewhere
 
 
-class _Rules(NamedTuple):
-    """The patterns of one file, as in ignore_lines.Meaning; or why no file may leave because of it."""
+class IgnoreFileError(FormatError):
+    """An ignore file cannot be understood, so it may name any file."""
 
-    below: GitIgnoreSpec | None = None
-    absolute: GitIgnoreSpec | None = None
-    problem: str = ""
+    concerns_all = True
 
 
 class _Listing:
@@ -73,37 +69,31 @@ _listing_of = lru_cache(maxsize=256)(_Listing)
 
 
 def reason(name: str, path: Path | None) -> str:
-    """Return why the user keeps a file at home, given its name in the task; "" if it may leave."""
+    """Return why the user keeps a file at home, given its name in the task; "" if it may leave.
+
+    Raises IgnoreFileError.
+    """
     # A link is ignored if its own place is, or that of its target.
     places = {os.path.abspath(path), os.path.realpath(path)} if path else set()  # noqa: PTH100
-    for place in places:
-        if verdict := _reason_at(place):
-            return verdict
+    if any(map(_is_ignored_at, places)):
+        return IGNORED
     for folder in _program_folders():
-        elsewhere = [place for place in places if not place.startswith(folder + os.sep)]
-        if places and not elsewhere:
+        if any(place.startswith(folder + os.sep) for place in places):
             continue
-        for rules in _rules_in(folder):
-            is_named = len(elsewhere) == len(places) and _matches(rules.below, _HASH_OF_FOLDER.sub("", name))
-            if rules.problem or is_named or any(_matches_absolute(rules, place) for place in elsewhere):
-                return rules.problem or IGNORED
+        if any(_matches(patterns, _HASH_OF_FOLDER.sub("", name)) for patterns in _patterns_in(folder)):
+            return IGNORED
     return ""
 
 
-def _reason_at(path: str) -> str:
+def _is_ignored_at(path: str) -> bool:
     folder, name = os.path.split(path)
     while True:
-        verdicts = []
-        for rules in _rules_in(folder):
-            if rules.problem:
-                return rules.problem
-            verdict = _matches(rules.below, name)
-            verdicts.append(_matches_absolute(rules, path) if verdict is None else verdict)
+        verdicts = [_matches(patterns, name) for patterns in _patterns_in(folder)]
         if True in verdicts or False in verdicts:
-            return IGNORED if True in verdicts else ""
+            return True in verdicts
         folder, last = os.path.split(folder)
         if not last:
-            return ""
+            return False
         name = f"{last}/{name}"
 
 
@@ -120,13 +110,9 @@ def _program_folders() -> Iterator[str]:
             yield folder
 
 
-def _matches(patterns: GitIgnoreSpec | None, name: str) -> bool | None:
+def _matches(patterns: GitIgnoreSpec, name: str) -> bool | None:
     """Return whether patterns keep a path at home; None if they say nothing about it."""
-    return None if patterns is None else patterns.check_file(_folded(name)).include
-
-
-def _matches_absolute(rules: _Rules, path: str) -> bool | None:
-    return _matches(rules.absolute, ignore_lines.from_root(path))
+    return patterns.check_file(_folded(name)).include
 
 
 def _folded(text: str) -> str:
@@ -134,49 +120,38 @@ def _folded(text: str) -> str:
     return unicodedata.normalize("NFC", text).lower()
 
 
-def _rules_in(folder: str) -> Iterator[_Rules]:
+def _patterns_in(folder: str) -> Iterator[GitIgnoreSpec]:
     for name in _listing_of(folder).names():
         file = f"{folder.rstrip(os.sep)}{os.sep}{name}"
         if os.access(file, os.F_OK) and os.path.isfile(file):  # noqa: PTH113  the first raises no exception
             try:
                 content = Path(file).read_bytes()
-            except OSError as error:  # it may name anything
-                yield _Rules(problem=f"{file} cannot be read: {error.strerror}")
-            else:
-                yield _rules(file, content)
+            except OSError as error:
+                raise IgnoreFileError(f"{file} cannot be read: {error.strerror}.") from error
+            yield _parsed(file, content)
 
 
 @lru_cache(maxsize=64)
-def _rules(file: str, content: bytes) -> _Rules:
+def _parsed(file: str, content: bytes) -> GitIgnoreSpec:
     from pathspec import GitIgnoreSpec  # noqa: PLC0415  few programs need it
 
     if content.startswith(_DOCUMENTS):
-        return _Rules(problem=f"{file} is a formatted document: save it as plain text")
-    below: list[str] = []
-    absolute: list[str] = []
-    for number, line in enumerate(_text_of(content).splitlines(), 1):
-        try:
-            meaning = ignore_lines.meaning_of(line, str(Path(file).parent))
-            patterns = list(filter(_is_valid, meaning.below))
-            if not (patterns or meaning.absolute or line.startswith("!")):
-                raise ignore_lines.UnclearLineError("it is not a valid pattern")
-        except ValueError as error:
-            return _Rules(problem=f"line {number} of {file}, {line!r}, may mean it, because {error}")
-        below += patterns
-        absolute += filter(_is_valid, meaning.absolute)
-    return _Rules(
-        GitIgnoreSpec.from_lines(map(_folded, below)), GitIgnoreSpec.from_lines(map(_folded, absolute))
-    )
-
-
-def _text_of(content: bytes) -> str:
-    if not content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
-        content = content.replace(b"\0", b"")  # PowerShell's >> appends UTF-16 to a file in any encoding
+        raise IgnoreFileError(f"{file} is a formatted document: save it as plain text.")
     try:
-        text = decoded(content)
-    except ValueError:
-        text = content.decode("cp1252", "replace")
-    return _INVISIBLE.sub("", text)
+        lines = decoded(content).splitlines()
+    except ValueError as error:
+        raise IgnoreFileError(f"{file} is not UTF-8 text: {error}.") from error
+    patterns: list[str] = []
+    for number, line in enumerate(lines, 1):
+        try:
+            patterns += filter(_is_valid, ignore_lines.patterns_of(line, Path(file).parent))
+            if not _is_valid(line) and not line.startswith("!"):
+                raise ValueError("write it as in .gitignore")
+        except ValueError as error:
+            raise IgnoreFileError(
+                f"line {number} of {file}, {line!r}, would not keep its files at home: {error}."
+            ) from error
+    return GitIgnoreSpec.from_lines(map(_folded, patterns))
 
 
 def _is_valid(pattern: str) -> bool:

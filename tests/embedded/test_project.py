@@ -68,10 +68,6 @@ SETTINGS = 'name = "Büro"\nurl = "http://192.0.2.7/"\ncreate_accounts = true\n'
         SETTINGS.encode("utf-16"),
         SETTINGS.replace("\n", "\r\n").encode("utf-8-sig"),
         SETTINGS.replace("\n", "\r").encode(),
-        SETTINGS.replace("true", "True").replace("name", "Name").encode(),
-        SETTINGS.replace('"Büro"', "“Büro”").replace('"http://192.0.2.7/"', "„http://192.0.2.7/“").encode(),
-        SETTINGS.replace('"Büro"', '"Büro”').encode(),
-        SETTINGS.replace(" = ", "\xa0=\xa0").encode(),
     ],
 )
 def test_settings_are_read_as_editors_save_them(project: Project, content: bytes) -> None:
@@ -86,8 +82,11 @@ def test_settings_are_read_as_editors_save_them(project: Project, content: bytes
     [
         (SETTINGS.encode("cp1252"), "line 1 has a character of another encoding; save it as UTF-8"),
         (SETTINGS.encode("utf-16-le"), "save it as UTF-8"),
-        (b"name = Our lab\n", "line 1: name is Our lab; it must be a string in"),
-        (b'url = "http://192.0.2.7/"\nwrong line\n', "line 2, 'wrong line', is not of the form NAME = VALUE"),
+        (b"name = Our lab\n", r"not valid TOML: Invalid value \(at line 1,"),
+        (b'url = "http://192.0.2.7/"\nwrong', "at line 2,.* Write NAME = VALUE"),
+        (SETTINGS.replace("true", "True").encode(), "at line 3,"),
+        (SETTINGS.replace('"Büro"', "“Büro”").encode(), "at line 1,.* straight"),
+        (SETTINGS.replace("url", "URL").encode(), "line 2: unknown setting 'URL'"),
         (SETTINGS.encode() + b'max_in_progress = "many"', "line 4: .* must be a whole number, and is 'many'"),
         (SETTINGS.encode() + b"next_rpc_delay = -1", "line 4: .* must be greater than 0, and is -1"),
         (SETTINGS.encode() + b"next_rpc = 1", "line 4: unknown setting 'next_rpc'; known settings: name"),

@@ -247,3 +247,45 @@ def test_a_newer_database_is_refused(project: Project) -> None:
         db.execute(f"PRAGMA user_version = {database.SCHEMA + 1}")
     with pytest.raises(ProjectError, match="upgrade this one"):
         Project.open(project.folder)
+
+
+TYPED = """# Mine
+Name = “Büro”
+URL\xa0=\xa0„http://192.0.2.7/“
+create_accounts = true  # at first
+description = '''
+Name = True'''
+Create-Accounts = False
+"""
+REWRITTEN = """# Mine
+name = "Büro"
+url = "http://192.0.2.7/"
+# create_accounts = true  # at first
+description = '''
+Name = True'''
+create_accounts = false
+"""
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-16"])
+def test_settings_that_are_not_toml_are_rewritten_once(earlier: Path, encoding: str) -> None:
+    layout = Layout(earlier)
+    layout.settings.write_text(TYPED, encoding)
+    with Project.open(earlier, to_read=True) as project:
+        before = project.settings
+    assert (before.name, before.create_accounts) == ("Büro", False)
+    upgrade(layout)
+    assert layout.settings.read_text("utf-8") == REWRITTEN
+    with Project.open(earlier) as project:
+        assert project.settings == before
+    layout.settings.write_text(REWRITTEN.replace("false", "False"), "utf-8")
+    upgrade(layout)
+    with pytest.raises(ProjectError, match=r"pymw_project\.toml is not valid TOML.* line 7,"):
+        Project.open(earlier)
+
+
+def test_a_backup_with_such_settings_is_restored(earlier: Path, tmp_path: Path) -> None:
+    Layout(earlier).settings.write_text(TYPED, "utf-8")
+    backup.write(Layout(earlier), tmp_path / "lab.tar")
+    backup.restore(tmp_path / "lab.tar", tmp_path / "new", "http://192.0.2.8/")
+    assert Layout(tmp_path / "new").settings.read_text("utf-8") == REWRITTEN.replace("2.7", "2.8")

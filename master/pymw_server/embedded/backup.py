@@ -22,7 +22,7 @@ from pymw.system import files
 from pymw.terminal import typed
 from pymw_worker.system import durable
 
-from pymw_server.embedded import backup_archive, integrity, settings, signing_key
+from pymw_server.embedded import backup_archive, earlier_toml, integrity, settings, signing_key
 from pymw_server.embedded.integrity import Damage
 from pymw_server.embedded.layout import Layout, held
 from pymw_server.embedded.records import bans, database
@@ -143,6 +143,7 @@ def restore(
                 f"{archive} has a damaged project: {integrity.summary(damage)}. Restore another backup, "
                 "or give --allow-damage to restore this one as it is"
             )
+        earlier_toml.upgrade(new_settings)
         if earlier := upgrade(layout):
             with files.error_context(earlier, "removed"):
                 earlier.unlink()  # the backup has it

@@ -1,6 +1,7 @@
 """The project's folder, which has all files of a project.
 
     pymw_project.toml      settings, for the owner to edit
+    settings.strict        empty; without it the settings are from before 2.0.0: see earlier_toml.py
     project.sqlite         accounts, computers, jobs (with -wal and -shm while it is open)
     project.sqlite.version2
                            the database of an earlier PyMW, as it was before its upgrade (2 is its format)

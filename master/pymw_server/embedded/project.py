@@ -37,7 +37,15 @@ from pymw_packager import releases
 from pymw_packager.layers.targets import Target
 from pymw_packager.user_path import user_path
 
-from pymw_server.embedded import integrity, settings, signing_key, spare_files, task_key_files, upload_secrets
+from pymw_server.embedded import (
+    earlier_toml,
+    integrity,
+    settings,
+    signing_key,
+    spare_files,
+    task_key_files,
+    upload_secrets,
+)
 from pymw_server.embedded.bell import ProgramBell
 from pymw_server.embedded.http.uploads import Uploads
 from pymw_server.embedded.layout import Layout, held, no_room
@@ -148,6 +156,7 @@ class Project:
                 layout.write_key(
                     "volunteer_key", accounts.create_shared(db, accounts.VOLUNTEERS, time.time())
                 )
+            earlier_toml.mark_strict(layout.settings)
             # Last: this file makes it a project.
             files.write(layout.settings, [settings.text(chosen).encode()])
         return cls(folder)

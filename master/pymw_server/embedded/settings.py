@@ -1,7 +1,4 @@
-"""The settings of a project: `pymw_project.toml`, which its owner may edit.
-
-They are read as people type them: `Create_Accounts = True`, and a word processor's curly quotes.
-"""
+"""The settings of a project: `pymw_project.toml`, which its owner may edit."""
 
 from __future__ import annotations
 
@@ -16,19 +13,15 @@ from typing import Any
 from urllib.parse import urlsplit
 
 from pymw.errors import ProjectError
-from pymw.system import files
 
-from pymw_server.embedded import earlier_settings
+from pymw_server.embedded import earlier_settings, earlier_toml
 
 if sys.version_info >= (3, 11):
     import tomllib
 else:
     import tomli as tomllib
 
-_SETTING = re.compile(r"\s*[\"']?([\w-]+)[\"']?\s*=\s*(.*?)\s*")
-# A quoted text with at least one curly quote.
-_QUOTED = re.compile("(?=.*[“”„‟«»‘’‚‛])[\"'“”„‟«»‘’‚‛](.*)[\"'“”„‟«»‘’‚‛]")
-_AT_LINE = re.compile(r"\(at line (\d+)")
+_SETTING = re.compile(r"\s*[\"']?([\w-]+)[\"']?\s*=.*")
 
 # For each type: the accepted Python types, and its name in messages.
 _KINDS: dict[str, tuple[tuple[type, ...], str]] = {
@@ -39,55 +32,13 @@ _KINDS: dict[str, tuple[tuple[type, ...], str]] = {
 }
 
 
-def parse(text: str) -> dict[str, Any]:
-    """Return the settings in a text, their names in lower case.
-
-    Lines that are not valid TOML are corrected where the intention is clear. Raises ValueError with the line
-    and the allowed values.
-    """
-    lines = text.split("\n")
-    for _ in range(len(lines) + 1):
-        try:
-            values = tomllib.loads("\n".join(lines))
-        except tomllib.TOMLDecodeError as error:
-            number = int(match[1]) if (match := _AT_LINE.search(str(error))) else len(lines)
-            if (meant := _meant(lines[number - 1])) == lines[number - 1]:
-                raise ValueError(_refusal(number, text.split("\n")[number - 1], error)) from error
-            lines[number - 1] = meant
-        else:
-            return {name.lower().replace("-", "_"): value for name, value in values.items()}
-    raise AssertionError("a line was corrected twice")
-
-
 def line_of(text: str, name: str) -> int:
     """Return the number of the line of a setting; 0 if there is none."""
     for number, line in enumerate(text.split("\n"), 1):
         match = _SETTING.fullmatch(line)
-        if match and match[1].lower().replace("-", "_") == name:
+        if match and match[1] == name:
             return number
     return 0
-
-
-def _meant(line: str) -> str:
-    """Return a line as valid TOML, if its intention is clear."""
-    match = _SETTING.fullmatch(line)
-    if match is None:
-        return line
-    name, value = match.groups()
-    if re.fullmatch("(?i)true|false", value):
-        return f"{name} = {value.lower()}"
-    if bent := _QUOTED.fullmatch(value):
-        return f"{name} = {json.dumps(bent[1], ensure_ascii=False)}"
-    return f"{name} = {value}"  # TOML rejects some kinds of white space
-
-
-def _refusal(number: int, line: str, error: Exception) -> str:
-    if not (match := _SETTING.fullmatch(line)):
-        return f"line {number}, {line.strip()[:100]!r}, is not of the form NAME = VALUE ({error})"
-    return (
-        f"line {number}: {match[1]} is {match[2][:100] or 'empty'}; "
-        f'it must be a string in "quotes", a number, true or false ({error})'
-    )
 
 
 class WrongSetting(ProjectError):
@@ -283,12 +234,15 @@ def is_loopback(url: str) -> bool:
 
 
 def read(path: Path) -> Settings:
-    """Read the settings in a file, as editors save it. Raises ProjectError, which names a wrong line."""
-    content = files.read_text(path)
+    """Read the settings in a file. Raises ProjectError, which names a wrong line."""
+    content = earlier_toml.text_of(path)
     try:
-        values = parse(content)
-    except ValueError as error:
-        raise ProjectError(f"{path}, {error}") from error
+        values = tomllib.loads(content + "\n")  # else an error in the last line has no number
+    except tomllib.TOMLDecodeError as error:
+        raise ProjectError(
+            f"{path} is not valid TOML: {error}. Write NAME = VALUE, where the value is a string in straight "
+            '"quotes", a number, true or false'
+        ) from error
     fields = {field.name: field for field in dataclasses.fields(Settings)}
     try:
         for name, value in values.items():

@@ -19,6 +19,7 @@ from pymw.terminal import typed
 from pymw_packager import releases
 from pymw_worker.system import durable
 
+from pymw_server.embedded import earlier_toml
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.records import accounts, database, earlier_releases
 from pymw_server.embedded.records.schema import SCHEMA
@@ -29,10 +30,11 @@ log = logging.getLogger("pymw.server")
 
 
 def upgrade(layout: Layout) -> Path | None:
-    """Upgrade a project's database; return the copy of the earlier one, or None if its version stays.
+    """Upgrade a project; return the copy of its earlier database, or None if that one's version stays.
 
     Raises ProjectError. After an error or a kill, the database is either as it was, or wholly upgraded.
     """
+    earlier_toml.upgrade(layout.settings)
     with (
         closing(database.connect(layout.database, accept_earlier=True)) as db,
         database.error_context("upgraded", layout.database),

@@ -52,7 +52,7 @@ def test_the_page_says_what_it_costs_and_cannot_be_framed(invited: Project) -> N
     site = Site(invited)
     assert 'href="/pymw/browser/"' in site.get("/pymw/").text
     page = site.get("/pymw/browser/")
-    assert "A download of 5 MB, once" in page.text
+    assert re.search(r"A download of (4\.[5-9]|5(\.[0-4])?) MB, once", page.text)
     for answer in (page, site.get("/pymw/browser/client.js")):
         assert answer.status_code == 200
         assert "frame-ancestors 'none'" in answer.headers["content-security-policy"]

@@ -4,7 +4,7 @@ from collections.abc import Callable
 
 import pytest
 from pymw.boinc.protocol.jobs import Workunit
-from pymw.boinc.protocol.waiting_reasons import size
+from pymw_packager.sizes import size
 from pymw_server.embedded.project import Project
 
 from tests.embedded.fake_volunteer import FakeVolunteer

@@ -124,7 +124,8 @@ def test_the_download_includes_the_app_version_and_is_told_only_when_it_is_new(i
         project_facts.parse(published.replace("11200000", '"much"').encode())
     (target,) = project_facts.parse(published.encode()).targets
     plan(target)
-    assert f"downloads once: 11.2 MB for {LINUX.platform}, of which 0.0 MB are" in capsys.readouterr().err
+    note = capsys.readouterr().err
+    assert re.search(rf"downloads once: 11\.2 MB for {LINUX.platform}, of which [\d.]+ (bytes|kB) are", note)
     plan(target)
     assert capsys.readouterr().err == ""
     plan(target, imports=["other"])
@@ -145,10 +146,8 @@ def test_each_platform_gets_its_own_wheels_or_no_tasks_and_the_next_start_needs_
     assert set(first.platforms) == {LINUX.platform, WINDOWS.platform}
     assert packages_for(first, LINUX) == {"fitter-2.0", "base-2.0", "cuda-1.0"}
     assert packages_for(first, WINDOWS) == {"fitter-2.0", "base-2.0", "tint-1.0"}
-    assert (
-        f"once: 0.0 MB of packages for {LINUX.platform}, besides the app version; 0.0"
-        in capsys.readouterr().err
-    )
+    note = capsys.readouterr().err
+    assert re.search(rf"(bytes|kB) of packages for {LINUX.platform}, besides the app version; \d", note)
     (warning,) = caplog.messages
     assert warning.startswith(f"{MAC.platform} gets no such tasks: fitter 2.0 is compiled")
     monkeypatch.delattr(pip, "run")

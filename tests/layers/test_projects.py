@@ -2,6 +2,7 @@
 
 import errno
 import os
+import re
 import time
 from collections.abc import Callable
 from concurrent.futures import Future, wait
@@ -316,9 +317,11 @@ def test_packing_and_uploading_are_in_the_task_s_account_with_their_megabytes(
         submitted.set_result(master.submit(abs, -1))
         wait_for(lambda: project.counts().results_unsent, "the job", SOON, str)
         submitted.result().cancel()
-    packing = f"waiting: preparing packages: packing fitter for {LINUX}, 0.3 of 1.0 MB"
+    packing = f"waiting: preparing packages: packing fitter for {LINUX}, 300 kB of 1 MB"
     assert states[0].startswith(packing)
-    assert any(state.startswith("waiting: uploading: packages and files, 0.3 of 0.") for state in states)
+    assert any(
+        re.match(r"waiting: uploading: packages and files, \S+ kB of \S+ kB", state) for state in states
+    )
 
 
 def test_a_second_master_says_only_what_is_new(

@@ -50,7 +50,7 @@ def test_secrets_and_unused_tables_stay_here_and_the_rest_is_listed(
     publishing.Announcer().announce(public, Plan())
     assert capsys.readouterr().err.splitlines()[2:-1] == [
         "  data in their directories: studylab/settings.json, studylab/tables/mass.tsv, studylab/units.csv",
-        "  files: inputs/ (1 file); 0 kB in all",
+        "  files: inputs/ (1 file); 0 bytes in all",
     ]
     named = publishing.filtered(code, Options(files=["studylab/patients.csv"]), WarnOnce())
     assert "modules/studylab/patients.csv" in container.read(named.data, bundle.KIND).members
@@ -72,7 +72,7 @@ def test_files_are_announced_with_the_first_job_and_whenever_they_have_grown_ten
         announcer.announce_additions()
     assert [line for line in capsys.readouterr().err.splitlines() if "files:" in line] == [
         "  files: flat.tif, photos/ (1 file); 1 MB in all",
-        "  files: flat.tif, photos/ (20 files); 10 MB in all",
+        "  files: flat.tif, photos/ (20 files); 10.5 MB in all",
     ]
 
 

@@ -16,7 +16,7 @@ def test_it_shows_and_clears_kinds_but_leaves_the_python_of_a_volunteer_s_tasks(
         assert main(["cache", *words]) == 0
         return capsys.readouterr().out
 
-    assert pymw() == f"0 MB in {root}\n" and pymw("clear") == f"removed 0 MB from {root}\n"
+    assert pymw() == f"0 bytes in {root}\n" and pymw("clear") == f"removed 0 bytes from {root}\n"
     for kind, megabytes in (("layers", 2), ("wheels", 1), ("pymw_runtime_0123", 4)):
         (root / kind / "folder").mkdir(parents=True)
         (root / kind / "folder" / "file").write_bytes(bytes(megabytes * 10**6))

@@ -29,7 +29,7 @@ def test_futures_the_master_and_stderr_name_the_step_with_its_megabytes(monkeypa
     monkeypatch.setattr(stage_display, "_QUIET_SECONDS", 0.01)
     monkeypatch.setattr(preparation, "_SECONDS_TO_MEASURE", 1e9)
     interface = Uploading()
-    step = "uploading: numpy, 20 of 80 MB"
+    step = "uploading: numpy, 20 MB of 80 MB"
     with pymw.Master(interface) as master:
         try:
             futures = [master.submit(pow, 2, number) for number in range(3)]
@@ -55,6 +55,6 @@ def test_the_newest_stage_counts_and_a_transfer_has_the_time_left(monkeypatch):
             advance(1_000_000)
             later = preparation.time.monotonic() + 100
             monkeypatch.setattr(preparation.time, "monotonic", lambda: later)
-            assert stated.reason().text == "preparing packages: packing, 1.0 of 4.0 MB, 5 minutes left"
+            assert stated.reason().text == "preparing packages: packing, 1 MB of 4 MB, 5 minutes left"
             assert stated.reason().fraction == 0.25
     assert stated.reason() is None

@@ -104,7 +104,7 @@ def test_an_upload_that_waits_for_the_server_says_so(monkeypatch: pytest.MonkeyP
     php: Any = Restarting()
     with ThreadPoolExecutor(1) as executor:
         Submission(php, executor, threading.Event()).upload({"layer": bytes(10**6)}, Uploads(preparation))
-    assert shown == [None, "the server cannot be reached", "uploading: packages and files, 0.0 of 1.0 MB"]
+    assert shown == [None, "the server cannot be reached", "uploading: packages and files, 0 bytes of 1 MB"]
     assert list(php.files) == ["layer"]
 
 

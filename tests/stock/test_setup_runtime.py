@@ -117,7 +117,7 @@ def test_browsers_need_the_runtime_and_get_a_page(
     folder = fresh_project.folder / "html" / "user" / "browser"
     page = (folder / "index.html").read_text(encoding="utf-8")
     assert "Help Questions &amp; &lt;answers&gt; from this browser" in page
-    assert "A download of 5 MB, once" in page and '<a href="/sandbox/">' in page
+    assert re.search(r"A download of 4\.[78] MB, once", page) and '<a href="/sandbox/">' in page
     assert "Content-Security-Policy" in page, "BOINC's web server sends none"
     files = re.findall(r'(?:src|href)="([\w.]+)', page)
     assert {"page.js", "page.css", "style.css"} <= set(files)

@@ -7,8 +7,8 @@ from typing import Any
 
 from pymw_packager import cache, store_python
 from pymw_packager.command import OK
+from pymw_packager.sizes import size
 
-from pymw.boinc.protocol.waiting_reasons import size
 from pymw.errors import PyMWError
 
 DESCRIPTION = """\

@@ -7,7 +7,6 @@ A task that imports `lab` gets its whole folder, except what pymw_packager.priva
 
 from __future__ import annotations
 
-import math
 import os
 import re
 import threading
@@ -21,11 +20,11 @@ from typing import NamedTuple
 from pymw_packager import private_files
 from pymw_packager.layers.plan import Plan
 from pymw_packager.private_files import own_keys
+from pymw_packager.sizes import size
 from pymw_packager.warn_once import WarnOnce
 from pymw_worker.formats import bundle, container
 
 from pymw import terminal
-from pymw.boinc.protocol.waiting_reasons import size
 from pymw.errors import ArgumentError
 from pymw.files import companions, data_files
 from pymw.files.public_list import ListFile, say
@@ -263,7 +262,7 @@ class Announcer:
             described = list(_by_folder(self._sizes))
         else:
             described = sorted(map(_shown, names)) if len(names) <= _SHOWN else list(_by_folder(names))
-        lines = [f"  files: {_shortened(described)}; {_amount(self._total)} in all"] if described else []
+        lines = [f"  files: {_shortened(described)}; {size(self._total)} in all"] if described else []
         if guesses:
             lines.append(f"  of which PyMW has guessed: {_shortened(sorted(map(_shown, guesses)))}")
         if has_series:
@@ -324,10 +323,6 @@ def _lines_about_code(code: CodeBundle, plan: Plan) -> list[str]:
         "your projects and named packages": _private_packages(plan),
     }
     return [f"  {kind}: {_shortened(names)}" for kind, names in kinds.items() if names]
-
-
-def _amount(nbytes: int) -> str:
-    return size(nbytes) if nbytes >= 10**6 else f"{math.ceil(nbytes / 1000)} kB"
 
 
 def _top_of(name: str) -> str:

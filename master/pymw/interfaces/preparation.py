@@ -19,11 +19,11 @@ from contextlib import AbstractContextManager, contextmanager, nullcontext
 from dataclasses import dataclass, field
 
 from pymw_packager.progress import Progress
+from pymw_packager.sizes import size
 
 from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.durations import duration
 
-_MEGABYTE = 1e6
 _LEAST_UPLOAD = 100_000  # bytes; less is not shown as a step
 _SECONDS_TO_MEASURE = 1.0  # before that, the rate of a transfer says little about its end
 
@@ -52,12 +52,11 @@ class _Transfer:
         return min(1.0, self.done / self.total) if self.total else None
 
     def described(self) -> str:
-        """Return the step with its megabytes, and the time left once that can be estimated."""
+        """Return the step with its bytes, and the time left once that can be estimated."""
         if not self.total:
-            return f"{self.text}, {self.done / _MEGABYTE:.0f} MB" if self.done else self.text
+            return f"{self.text}, {size(self.done)}" if self.done else self.text
         done = min(self.done, self.total)
-        digits = 1 if self.total < 10 * _MEGABYTE else 0
-        text = f"{self.text}, {done / _MEGABYTE:.{digits}f} of {self.total / _MEGABYTE:.{digits}f} MB"
+        text = f"{self.text}, {size(done)} of {size(self.total)}"
         elapsed = time.monotonic() - self.began
         if 0 < done < self.total and elapsed >= _SECONDS_TO_MEASURE:
             seconds_left = elapsed * (self.total - done) / done

@@ -11,6 +11,7 @@ from pymw.cli.tables import print_table
 from pymw.durations import ago, duration
 from pymw.terminal import in_a_line
 from pymw_packager.plurals import counted
+from pymw_packager.sizes import size
 
 from pymw_server.embedded.records.bans import AccountSummary
 from pymw_server.embedded.records.functions import FunctionSummary
@@ -91,8 +92,8 @@ def print_time(
 
 def layers(large: LargeFiles) -> str:
     """Return the line about the layers on the project's disk."""
-    size = waiting_reasons.size(large.nbytes)
-    return f"layers and large data files: {large.files}, {size}; kept for two weeks after their last job"
+    total = size(large.nbytes)
+    return f"layers and large data files: {large.files}, {total}; kept for two weeks after their last job"
 
 
 def _print_counts(counts: Counts, account: TaskAccount) -> None:

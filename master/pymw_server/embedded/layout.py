@@ -43,6 +43,7 @@ from pymw.errors import ProjectError
 from pymw.system import files, full_disks
 from pymw.terminal import typed
 from pymw_packager.project_paths import APPS, DATABASE, DOWNLOAD, KEYS, SETTINGS, TASK_KEY
+from pymw_packager.sizes import size
 
 PRIVATE_FOLDER = 0o700
 _OTHERS = 0o077
@@ -208,10 +209,10 @@ class Layout:
         with files.error_context(self.folder, "written"):
             free = shutil.disk_usage(self.folder).free
         if free - nbytes < reserve * 1e6:
-            needed = f"a file needs {nbytes / 1e6:.0f} MB, " if nbytes >= 1e6 else ""
+            needed = f"a file needs {size(nbytes)}, " if nbytes >= 1e6 else ""
             raise DiskFull(
-                f"the project's disk has {free / 1e6:.0f} MB left, {needed}and disk_reserve keeps "
-                f"{reserve:g} MB free: remove something there"
+                f"the project's disk has {size(free)} left, {needed}and disk_reserve keeps "
+                f"{size(reserve * 1e6)} free: remove something there"
             )
 
     @contextlib.contextmanager

@@ -13,8 +13,8 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from pymw.boinc.protocol.statuses import State
-from pymw.boinc.protocol.waiting_reasons import size
 from pymw.system.files import error_context
+from pymw_packager.sizes import size
 
 from pymw_server.stock import applications, plan_classes
 from pymw_server.stock.database import Database

@@ -35,6 +35,7 @@ from pymw_packager.layers.plan import Environment, Plan
 from pymw_packager.layers.targets import Target
 from pymw_packager.layers.wanted import Request, Wanted
 from pymw_packager.progress import PlainProgress, Progress
+from pymw_packager.sizes import size
 from pymw_packager.warn_once import WarnOnce
 
 if TYPE_CHECKING:
@@ -333,9 +334,8 @@ def _download(platform: str, environment: Environment, app_bytes: int) -> str:
     layers = sum(layer.size for layer in environment.all_layers)
     packages = f"packages and Python {environment.minor}" if environment.python else "packages"
     if not app_bytes:
-        return f"{layers / 1e6:.1f} MB of {packages} for {platform}, besides the app version"
-    total = (layers + app_bytes) / 1e6
-    return f"{total:.1f} MB for {platform}, of which {layers / 1e6:.1f} MB are the task's {packages}"
+        return f"{size(layers)} of {packages} for {platform}, besides the app version"
+    return f"{size(layers + app_bytes)} for {platform}, of which {size(layers)} are the task's {packages}"
 
 
 def _numbers(minor: str) -> tuple[int, ...]:

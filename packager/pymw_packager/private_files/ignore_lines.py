@@ -50,7 +50,7 @@ def patterns_of(line: str, folder: Path) -> list[str]:
 def _is_list(line: str, folder: Path) -> bool:
     if "," in line or ";" in line:
         return True
-    name = line.split()[0].strip(":")
+    name = line.split(maxsplit=1)[0].strip(":")
     return name != line and bool(_WHOLE_NAME.fullmatch(name) or _exists(folder, name))
 
 

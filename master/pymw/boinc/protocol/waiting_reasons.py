@@ -11,6 +11,7 @@ from dataclasses import dataclass, replace
 from typing import TypeVar
 
 from pymw_packager.plurals import noun
+from pymw_packager.sizes import size
 from pymw_packager.warn_once import WarnOnce
 from pymw_worker.gpu.cards import TITLES
 
@@ -117,16 +118,6 @@ class Census:
 def spread(items: Sequence[T], most: int) -> Sequence[T]:
     """Return at most `most` of the items, at even distances."""
     return items[:: -(-len(items) // most) or 1]
-
-
-def size(nbytes: float) -> str:
-    """Return a number of bytes in its largest unit."""
-    for unit, name in ((1e12, "TB"), (1e9, "GB")):
-        if nbytes >= unit:
-            return f"{nbytes / unit:.3g} {name}"
-    if 0 < nbytes <= 0.5e6:  # it would be rounded to nothing
-        return f"{max(1, round(nbytes / 1e3))} kB"
-    return f"{nbytes / 1e6:.0f} MB"
 
 
 def card(gpu: str, memory: int) -> str:

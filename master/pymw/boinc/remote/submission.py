@@ -11,11 +11,11 @@ from functools import partial
 from pathlib import Path
 
 from pymw_packager.progress import Progress
+from pymw_packager.sizes import size
 
 from pymw.boinc.protocol import job_names
 from pymw.boinc.protocol.backend import UPLOAD_TITLE, DiskFull, LimitExceeded, Unreachable
 from pymw.boinc.protocol.jobs import Workunit
-from pymw.boinc.protocol.waiting_reasons import size
 from pymw.boinc.remote import contents, limits
 from pymw.boinc.remote.contents import Content, FileRange
 from pymw.boinc.remote.http import Advance

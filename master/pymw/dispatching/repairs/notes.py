@@ -9,6 +9,7 @@ from pathlib import Path
 from types import ModuleType
 
 from pymw_packager.layers.wanted import Reported
+from pymw_packager.sizes import size
 
 from pymw import terminal
 from pymw.dispatching.repairs.additions import Refusal
@@ -93,10 +94,9 @@ def of_unloaded_program(task: Task, programs: list[str], libraries: list[str]) -
 
 def of_addition(task: Task, added: Mapping[str, int]) -> str:
     """Return the message that a function gets more packages."""
-    megabytes = max(0.1, sum(added.values()) / 1e6)
     return (
         f"{task.work.name} needs {_listed(added)}, which no import statement shows. PyMW adds "
-        f"{_it(added)} ({megabytes:.1f} MB, public) and submits the task again"
+        f"{_it(added)} ({size(sum(added.values()))}, public) and submits the task again"
     )
 
 

@@ -9,11 +9,11 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
+from pymw_packager.sizes import size
 from pymw_packager.warn_once import WarnOnce
 from pymw_platforms import BROWSER
 
 from pymw.boinc.protocol.backend import Backend
-from pymw.boinc.protocol.waiting_reasons import size
 from pymw.errors import InterfaceError
 from pymw.tasks import platform_names
 from pymw.tasks.options import Options

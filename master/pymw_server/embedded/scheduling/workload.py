@@ -9,7 +9,8 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from pymw.boinc.protocol.jobs import Workunit
-from pymw.boinc.protocol.waiting_reasons import card, size
+from pymw.boinc.protocol.waiting_reasons import card
+from pymw_packager.sizes import size
 
 from pymw_server.embedded.records import attendance, tallies
 from pymw_server.embedded.records.hosts import Host

@@ -13,6 +13,7 @@ from typing import NamedTuple
 
 import segno
 from pymw_packager import names
+from pymw_packager.sizes import size
 from pymw_platforms import BROWSER
 from starlette.requests import Request
 from starlette.responses import Response
@@ -73,9 +74,8 @@ def _files() -> list[Path]:
 
 
 def _page(render: Renderer, nbytes: int, everybody: str) -> Response:
-    megabytes = round(nbytes / 1e6)
     return render.page(
-        "browser.html", private=False, megabytes=megabytes, policy=_POLICY, everybody=everybody
+        "browser.html", private=False, download=size(nbytes), policy=_POLICY, everybody=everybody
     )
 
 

@@ -8,7 +8,6 @@ import threading
 from collections.abc import Iterator
 from urllib.parse import urljoin
 
-from pymw.boinc.protocol.waiting_reasons import size
 from pymw.boinc.remote import account_key, limits, replies
 from pymw.boinc.remote.backend import check_account
 from pymw.boinc.remote.http import HttpClient
@@ -16,6 +15,7 @@ from pymw.boinc.remote.rpc import JOB_FILE, Rpc
 from pymw.cli.findings import Finding, fault, ok
 from pymw.errors import KeyFileError, ProjectError
 from pymw.terminal import in_a_line
+from pymw_packager.sizes import size
 
 from pymw_server.stock.client_requests import Answer, post, post_as_client
 
@@ -113,8 +113,8 @@ def _largest_file(master_url: str, url: str) -> Finding:
             return fault(f"a program cannot submit by URL with your account key: {error}", _FOR_PROGRAMS)
     if not largest:
         return fault(f"{url} refuses even small input files", f"raise {_FILE_LIMIT} to at least 2 MB")
-    accepted = f"{url} accepts input files of {largest / 1e6:g} MB"
+    accepted = f"{url} accepts input files of {size(largest)}"
     if largest == _FILE_SIZES[0]:
         return ok(accepted)
     refused = min(nbytes for nbytes in _FILE_SIZES if nbytes > largest)
-    return ok(f"{accepted}, but not of {refused / 1e6:g} MB; for larger ones, raise {_FILE_LIMIT}")
+    return ok(f"{accepted}, but not of {size(refused)}; for larger ones, raise {_FILE_LIMIT}")

@@ -11,6 +11,7 @@ import platformdirs
 from pymw_worker.formats import manifest, signatures
 
 from pymw_packager.errors import UsageError
+from pymw_packager.files import decoded
 from pymw_packager.private_files import own_keys
 
 if TYPE_CHECKING:
@@ -51,7 +52,7 @@ def load(path: Path, passphrase: str) -> TaskKey:
     from cryptography.hazmat.primitives.serialization import load_pem_private_key  # noqa: PLC0415
 
     try:
-        pem = path.read_bytes()
+        pem = decoded(path.read_bytes()).encode()
         mode = path.stat().st_mode
     except FileNotFoundError as error:
         raise UsageError(
@@ -59,6 +60,8 @@ def load(path: Path, passphrase: str) -> TaskKey:
         ) from error
     except OSError as error:
         raise UsageError(f"the key {path} cannot be read: {error.strerror}") from error
+    except ValueError as error:
+        raise UsageError(f"{path} is not a private key: {error}") from error
     if os.name == "posix" and stat.S_IMODE(mode) & 0o077:
         raise UsageError(
             f"others may read the key {path}: run chmod 600 on it, and create a new key if they have read it"

@@ -597,7 +597,7 @@ def _require_values(modules: frozenset[str], code: CodeBundle) -> None:
     known = code.program.snapshot.modules
     unread = [name for name in sorted(modules) if name not in known.imported and not known.late.get(name)]
     if names := list(filter(unloaded.leads_to_values, unread)):
-        raise ModulesNeedValues(names)
+        raise ModulesNeedValues(list(map(named_modules.FoundModule, names)))
 
 
 def _with_modules(code: CodeBundle, names: frozenset[str], function: _Function) -> CodeBundle:

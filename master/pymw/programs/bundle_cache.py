@@ -96,6 +96,11 @@ class CachedBundle:
 
     def covers(self, dependencies: Dependencies) -> bool:
         """Return whether the bundle has all the functions and classes that some arguments need."""
+        program = self.bundle.program
+        return self.has_in_key(dependencies) and (program is None or program.names_all(dependencies))
+
+    def has_in_key(self, dependencies: Dependencies) -> bool:
+        """Return whether its key covers these functions and classes, even if their variables are withheld."""
         return self.snapshot is None or self.snapshot.covers(dependencies)
 
     def with_modules(self, modules: frozenset[str]) -> CodeBundle:

@@ -29,11 +29,12 @@ from pymw.programs.bundles import old_bundles, partials, python_2, reporting, wo
 from pymw.programs.bundles.source_text import source_of
 from pymw.programs.changes import fingerprint
 from pymw.programs.graph import call_arguments
+from pymw.programs.graph.by_name import Requested
 from pymw.programs.graph.call_arguments import Call
 from pymw.programs.graph.dependencies import NO_DEPENDENCIES, Dependencies
 from pymw.programs.graph.program import PickleCache, Program, name_of, without_partials
 from pymw.programs.graph.snapshot import Snapshot
-from pymw.programs.graph.traversal import take_snapshot
+from pymw.programs.graph.traversal import take_named_part, take_snapshot
 from pymw.programs.large_data import lean_function
 from pymw.programs.large_data.blobs import Blob, Named
 from pymw.programs.large_data.lean_function import LeanFunction
@@ -41,6 +42,7 @@ from pymw.programs.large_data.stored_data import Stored
 from pymw.programs.notices import Workers
 from pymw.programs.own_modules import replaced
 from pymw.programs.own_modules.module_origin import is_own, top_of
+from pymw.programs.own_modules.named_modules import FoundModule
 from pymw.programs.own_modules.shipped_modules import Modules
 from pymw.programs.own_modules.source_imports import Import
 from pymw.programs.own_modules.sources import Sources
@@ -422,9 +424,11 @@ def pickled(
     workers = workers or Workers()
     cache = cache or PickleCache()
     needed = Modules(sends_installed)
-    extra = [dependencies, Dependencies(modules=frozenset(map(needed.add, modules)))]
+    requested = _add_requested(needed, modules)
     try:
-        snapshot, sent_settings = _read_program(function, extra, settings, workers, python != HERE, cache)
+        snapshot, sent_settings = _read_program(
+            function, dependencies, requested, settings, workers, python != HERE, cache
+        )
         program = Program(snapshot, workers, cache)
         lean = lean_function.of(program, function, sent_settings.pickles, workers)
     except Warning:  # the program has made it an error
@@ -433,8 +437,7 @@ def pickled(
         raise _cannot_be_pickled(name_of(without_partials(function)), error) from error
 
     _find_modules(needed, program, sent_settings)
-    complete = bytes if workers.is_private else worker_calls.pickle_with_foreign_paths
-    packed = _pack_pickle(lean, needed, data_files.read(files), name_of(function), python, complete)
+    packed = _pack_pickle(lean, needed, data_files.read(files), name_of(function), python, workers)
 
     settings_in_key = values.that_matter(sent_settings.settings)
     identity = fingerprint.of_program(program, settings_in_key) if workers.is_stored else None
@@ -458,9 +461,10 @@ def _pack_pickle(
     files: DataFiles,
     entry: str,
     python: str,
-    complete: Callable[[bytes], bytes],
+    workers: Workers,
 ) -> CodeBundle:
-    """Do what `_pack` does for a pickled function, whose pickles first go through `complete`."""
+    """Do what `_pack` does for a pickled function."""
+    complete = bytes if workers.is_private else worker_calls.pickle_with_foreign_paths
     files = replace(files, facts=files.facts | _fact_of(lean.bound))
     packed = _pack(needed, files, entry, bundle.PICKLE, python, complete(lean.pickle))
     whole_function = lean.whole and complete(lean.whole)
@@ -469,9 +473,17 @@ def _pack_pickle(
     )
 
 
+def _add_requested(needed: Modules, modules: Iterable[ModuleLike]) -> Requested:
+    """Add the modules of the option `modules`, and return their names."""
+    names = [(needed.add(module), isinstance(module, FoundModule)) for module in modules]
+    whole = frozenset(name for name, is_found in names if not is_found)
+    return Requested(whole, entered=frozenset(name for name, _ in names))
+
+
 def _read_program(
     function: Any,
-    extra: list[Dependencies],
+    dependencies: Dependencies,
+    requested: Requested,
     settings: Settings,
     workers: Workers,
     as_text: bool,
@@ -479,6 +491,7 @@ def _read_program(
 ) -> tuple[Snapshot, PackedSettings]:
     """Return what a function reaches, and the settings that concern it."""
     replaced.warn()
+    extra = [dependencies, Dependencies(modules=requested.entered)]
     may_guess = workers.is_private
     snapshot = take_snapshot(function, extra, as_text, may_guess, cache.values)
     sent_settings = PackedSettings(settings, workers, snapshot)
@@ -487,9 +500,13 @@ def _read_program(
     for package in {"builtins", *map(top_of, snapshot.modules.libraries)}:
         imported = (statement.module for statement in sent_settings.imports.get(package, ()))
         own_modules.update(filter(is_own, imported))
+    requested = requested._replace(entered=requested.entered | own_modules)
     if own_modules - snapshot.modules.imported.keys():
         extra = [*extra, Dependencies(modules=frozenset(own_modules))]
         snapshot = take_snapshot(function, extra, as_text, may_guess, cache.values)
+    has_attributes = snapshot.modules.imported or snapshot.definitions.class_variables
+    if has_attributes and not workers.is_private:  # `pymw retry` may send a run's bundles to volunteers
+        snapshot.named = take_named_part(snapshot, extra, requested, cache.values)
     snapshot.modules.submodules += sorted(imports_for_filters(settings, snapshot))
     snapshot.modules.submodules += sorted(whole_process.modules_to_import(sent_settings.settings))
     return snapshot, sent_settings

@@ -5,7 +5,7 @@
         return config.STEPS
     pymw.Master("boinc").submit(task)
 
-A module's variables are sent with it, but no volunteer may get the token. It stays here, and a task that
+No volunteer may get the token, even if the task's code names it. It stays here, and a task that
 reads it gets a warning. What may be sent, and what may differ, depends on who the workers are.
 """
 
@@ -100,6 +100,11 @@ class Workers:
     def sees_program(self) -> bool:
         """Whether they may have the program's files and environment variables."""
         return self.is_local or self.shares_disk
+
+    @property
+    def gets_only_named(self) -> bool:
+        """Whether they get only the variables that a task's code names: volunteers, and their rehearsal."""
+        return not self.sees_program
 
     @cached_property
     def on_shared_disk(self) -> Workers:

@@ -85,6 +85,7 @@ class UserFunction:
         self.doubts: list[str] = []
         self._bundles = bundles or BundleCache(function, options, workers or Workers())
         self._recent_calls: dict[tuple[int, ...], _RecentCall] = {}  # by the ids of their objects
+        self._named_by_arguments = NO_DEPENDENCIES  # see _bundle_for
 
     @property
     def size(self) -> int:
@@ -171,11 +172,17 @@ class UserFunction:
         self, needed: Dependencies, last_built: CachedBundle
     ) -> tuple[CachedBundle, Dependencies]:
         """Return a current bundle that has what arguments need, and what it has beyond the function's own."""
-        if last_built.covers(needed):
-            cached = self._bundles.current(NO_DEPENDENCIES)
-            if cached is last_built or cached.covers(needed):  # a changed program may reach less
-                return cached, NO_DEPENDENCIES
-        return self._bundles.covering(needed)
+        if not last_built.has_in_key(needed):
+            return self._bundles.covering(needed)
+        cached = self._bundles.current(NO_DEPENDENCIES)
+        if cached.covers(needed):  # a changed program may reach less
+            return cached, NO_DEPENDENCIES
+        if not cached.has_in_key(needed):
+            return self._bundles.covering(needed)
+        # Only strangers need another bundle. No call says so: a chunk's key is the same on all workers.
+        if isinstance(self.function, SeveralCalls):
+            self._named_by_arguments = dependencies.union([self._named_by_arguments, needed])
+        return self._bundles.covering(needed)[0], NO_DEPENDENCIES
 
     def _pack_several(
         self, stops: bool, calls: list[tuple[Any, ...] | PackedCall]
@@ -190,7 +197,8 @@ class UserFunction:
             modules |= call.modules
         args = items, None, stops  # of the function that several_calls.making_calls adds
         data = mapped_data.pickled(pickle.dumps((args, {}), pickle.HIGHEST_PROTOCOL), stored)
-        cached, _ = self._bundles.covering(dependencies.union(call.dependencies for call in packed_calls))
+        needs = [self._named_by_arguments, *(call.dependencies for call in packed_calls)]
+        cached, _ = self._bundles.covering(dependencies.union(needs))
         return cached.with_modules(frozenset(modules)), data
 
 

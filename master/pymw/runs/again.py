@@ -17,7 +17,7 @@ from pymw.interfaces.base import Interface
 from pymw.programs.bundles import old_bundles
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.user_function import UserFunction
-from pymw.runs import places, store
+from pymw.runs import own_bundles, places, store
 from pymw.runs.checkpoints import StoredCheckpoints
 from pymw.runs.function_keys import FunctionKeys
 from pymw.runs.record import TaskRecord
@@ -117,6 +117,7 @@ class Again(RunDispatcher):
                     if options.sends_named_files:
                         raise RunError(f"the run does not have the files of {name}: start its program again")
                     self._require_place(function, name, options)
+                    self._require_only_named(function, name, options)
                     code = _read(row[0])
                     if mixes_functions and old_bundles.has_copies(code.data):
                         options = options.changed(fresh=True)  # other functions must not get its copies
@@ -128,6 +129,15 @@ class Again(RunDispatcher):
         for task in tasks:
             self.add(task)
         return tasks
+
+    def _require_only_named(self, function: int, name: str, options: Options) -> None:
+        """Raise RunError if volunteers would get variables that a function's code does not name."""
+        variable = own_bundles.unnamed_variable(self._store, function)
+        if variable and self._interface.on_volunteers and not options.shared_disk:
+            raise RunError(
+                f"the run has saved {name} with {variable}, which its code does not name and volunteers must "
+                "not get: start its program again"
+            )
 
     def _require_place(self, function: int, name: str, options: Options) -> None:
         """Raise RunError unless the run knows where a function's calls with shared_disk=True belong."""

@@ -41,7 +41,17 @@ from pymw.programs.changes import fingerprint
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.large_data import blobs
 from pymw.programs.user_function import PackedCall
-from pymw.runs import earlier_keys, live_account, places, promise, record, run_folder, store, unkeyed
+from pymw.runs import (
+    earlier_keys,
+    live_account,
+    own_bundles,
+    places,
+    promise,
+    record,
+    run_folder,
+    store,
+    unkeyed,
+)
 from pymw.runs.checkpoints import StoredCheckpoints
 from pymw.runs.function_keys import FunctionKeys
 from pymw.runs.left_calls import LeftCalls
@@ -219,6 +229,7 @@ class RunDispatcher(Dispatcher):
             numbers[key] = max(numbers.values(), default=0) + 1
             rows.append((Change.FUNCTION, (numbers[key], key, store.sqlite_text(bundle.entry))))
             if len(bundle.data) + len(bundle.whole_function) <= _LARGEST_CODE:
+                own_bundles.note(self._store, numbers[key], bundle)
                 data = bundle.self_contained()
                 rows.append((Change.CODE, (numbers[key], data, json.dumps(options.to_keep()))))
         if source is not None:

@@ -226,7 +226,8 @@ class Options:
         portable: Send the function's source, for workers with other versions of Python.
         python: With portable, the versions of Python that may run the source, such as "2.7-3.12". By default,
             PyMW works them out from the source.
-        modules: Modules to send or require, besides those that PyMW finds.
+        modules: Modules to send or require, besides those that PyMW finds. Volunteers get all their
+            variables, and not only those that the task's code names.
         packages: Packages to send to volunteers, besides those that the task imports, such as "netCDF4".
         environment: A file that lists the task's packages, such as requirements.txt, uv.lock or
             environment.yml. By default, volunteers get the program's own packages. True does the same on
@@ -420,7 +421,8 @@ class Options:
     @cached_property
     def code(self) -> tuple[Any, ...]:
         """The options that a function's code bundle depends on: tasks that differ in others share one."""
-        return tuple(self._given_with(Changes.CODE).items())
+        # A module that PyMW has found has a subclass of str, and sends less than one that the user names.
+        return (*self._given_with(Changes.CODE).items(), *map(type, self.modules))
 
     @cached_property
     def value_key(self) -> tuple[bytes, ...]:

@@ -97,7 +97,7 @@ def _standard_reducer(kind):
         return _frozendict if kind.__name__ == "frozendict" else reduce_sentinel
     if kind is types.MethodType:
         return _method if text.PYTHON_3 else None
-    if kind is types.ModuleType:
+    if kind is types.ModuleType or "_pymw_guarded" in vars(kind):  # see task_process/withheld.py
         return instances.by_name
     enum = sys.modules.get("enum")
     if enum is not None and issubclass(kind, getattr(enum, "Enum", ())):

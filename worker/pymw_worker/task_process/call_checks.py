@@ -400,7 +400,8 @@ _module_checksums = weakref.WeakKeyDictionary()  # of each module's file, when i
 def _report_modules(folders):
     """Report all modules from these folders: a call does not import again what an earlier one has."""
     for name, module in list(sys.modules.items()):
-        path = type(module) is types.ModuleType and vars(module).get("__file__")
+        is_plain = type(module) is types.ModuleType or "_pymw_guarded" in vars(type(module))  # withheld.py
+        path = is_plain and vars(module).get("__file__")
         if not isinstance(path, str) or not path.startswith(folders):
             continue
         if path.startswith(tuple([os.path.join(folder, name.split(".")[0]) for folder in folders])):

@@ -27,7 +27,7 @@ import types
 import weakref
 
 from pymw_worker import errors, old_paths, text
-from pymw_worker.task_process import call_checks, library_settings, task_changes
+from pymw_worker.task_process import call_checks, library_settings, task_changes, withheld
 
 try:
     from _thread import _local  # novm
@@ -88,6 +88,7 @@ class State(object):
         folder: The program's current folder, for workers on its computer.
         late: The names of the program's modules that only tasks import, and that may copy its values then.
         early_settings: The second argument of library_settings.Settings.
+        refusals: For each variable that the program withholds: it, and the last arguments of `withhold`.
     """
 
     def __init__(
@@ -103,6 +104,7 @@ class State(object):
         folder=None,
         late=(),
         early_settings=(),
+        refusals=(),
     ):
         self.folder = folder
         self.__name__, self.__module__ = names
@@ -116,6 +118,7 @@ class State(object):
         self.imported_names, self._token, token_of_rest = modules
         self._submodules, self._importable_by_value = imports
         self._late = late
+        self._refusals = refusals
         self._late_token = self._token, token_of_rest if self._importable_by_value else None
         self.groups = [_Group(*arguments) for arguments in groups]
         self._group_for_each_call = None
@@ -137,14 +140,29 @@ class State(object):
         """Put the variables in place that this process does not have, or has of another state."""
         _entered[:] = [self]
         _here.state = self
+        withheld.release()
         earlier_imports = [name for name in self._late if name in sys.modules]
         imported = self._import_modules()
         self._forget_late_imports(earlier_imports)
         for group in self.groups:
             self._load_if_stale(group, imported)
+        self._withhold()
         self._is_new = False
         if self.changes is not None:
             self.changes.note_entry()
+
+    def _withhold(self):
+        """Let the task fail if it reads a variable that was not sent, which the import has made, too."""
+        for variable, message, special_methods, lineage in self._refusals:
+            module_name, path, name = variable
+            try:
+                if path:
+                    owner = self._find_owner(module_name, path)
+                else:
+                    owner = sys.modules[module_name]
+            except (LookupError, AttributeError):  # this computer's import has failed, or has not made it
+                continue
+            withheld.withhold(owner, name, message, special_methods, lineage)
 
     def _forget_late_imports(self, names):
         """Let the task import those modules again that an earlier one has imported in another state."""
@@ -186,6 +204,7 @@ class State(object):
 
         defined: by class, the names that are sent with it and not as variables.
         """
+        withheld.release()
         names_by_owner = {}
         for group in self.groups:
             for module_name, path, name in group.variables:
@@ -207,6 +226,7 @@ class State(object):
                 _, member_path, name = variable
                 if name not in names_by_owner.get((module_name, member_path), ()):
                     _part_of(cls, member_path[1]).pop(name, None)
+        self._withhold()
 
     def _import_modules(self):
         """Import the modules, and reset those that have another state; return their _Imported by name."""
@@ -512,6 +532,7 @@ def use(state):
 
 def leave():
     """Forget the last function. Modules and settings stay as they are: the next one may have the same."""
+    withheld.release()
     del _entered[:]
     vars(_here).clear()
 

@@ -446,7 +446,7 @@ class TaskChanges(object):
         for module_name, path, is_reported in self._plan.owners:
             try:
                 self._namespaces.append(self._state.namespace_of(module_name, path))
-            except LookupError:  # this computer cannot import the module
+            except (LookupError, AttributeError):  # its module cannot be imported here, or it was not sent
                 continue
             self._owners.append((module_name, path, is_reported))
             for variable, watched in _defined_in_modules.items():
@@ -468,7 +468,7 @@ class TaskChanges(object):
             module_name, path, is_reported = owner
             for name in list(namespace)[length:]:
                 variable = module_name, path, name
-                is_of_python = name[:2] == "__" or type(namespace[name]) is types.ModuleType
+                is_of_python = name[:2] == "__" or issubclass(type(namespace[name]), types.ModuleType)
                 if is_of_python or variable in self._by_variable:
                     continue
                 is_imported = module_name in self._state.imported_names

@@ -28,7 +28,7 @@ def stand_in(message, special_methods, lineage):
     methods = dict.fromkeys(list(special_methods) + ["__setattr__", "__delattr__", "__str__"], refuse)
     methods["__getattribute__"] = get_attribute
     methods["__hash__"] = object.__hash__  # it may be the key of a dictionary
-    methods["__repr__"] = lambda self: "<not sent>"
+    methods.setdefault("__repr__", lambda self: "<not sent>")
     return type("StandIn", (object,), methods)()
 
 

@@ -14,6 +14,8 @@ The way of SCALE to the task:
 2. groups.py pickles those variables together that share an object, so that they still share it in the task.
 3. program.py writes the pickle that workers get: the functions and classes without their variables
    (definition_pickler.py), and the groups. differences.py warns of what will differ in the task.
+   Strangers get only the variables that the code names (withheld.py), and no more of a table than its slice
+   (slices.py).
 4. In the worker, pymw_worker/task_process/program_state.py assigns the variables and calls the function.
 5. If the program then says `SCALE = 3`, the next `submit` finds that the snapshot is out of date
    (changes/watch.py), and all of this happens again.

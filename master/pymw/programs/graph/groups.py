@@ -13,7 +13,7 @@ does not take the others with it, and a call's arguments bring only the group th
 from __future__ import annotations
 
 import os
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from pathlib import PurePath
 from types import FunctionType
 from typing import Any, NamedTuple
@@ -21,7 +21,7 @@ from typing import Any, NamedTuple
 from pymw_worker.task_process import program_state
 
 from pymw.programs.changes.immutable import ATOMS
-from pymw.programs.graph import os_functions, task_checks
+from pymw.programs.graph import os_functions, slices, task_checks
 from pymw.programs.graph.definitions import has_identity
 from pymw.programs.graph.pickler import GraphPickler, Replacement
 from pymw.programs.graph.snapshot import Snapshot
@@ -45,6 +45,7 @@ class Group(NamedTuple):
             functions that differ between computers.
         stored: The large data that the pickle refers to.
         checks: The checks that tasks run on its objects; see task_checks.py.
+        trim: The pickler's attribute of that name.
     """
 
     variables: tuple[Variable, ...]
@@ -54,6 +55,7 @@ class Group(NamedTuple):
     replacements: dict[int, Replacement]
     stored: list[Any]
     checks: list[PickledCall]
+    trim: Callable[[Any], Any] | None = None
 
 
 class _Component(NamedTuple):
@@ -118,6 +120,7 @@ def _pickle_group(component: _Component, snapshot: Snapshot, workers: Workers) -
         if key in component.objects
     }
     checks: list[PickledCall] = []
+    trim = None
     for variable, pickled in component.values.items():
         copied = pickled.objects
         if workers.inherited:
@@ -127,7 +130,9 @@ def _pickle_group(component: _Component, snapshot: Snapshot, workers: Workers) -
             replacements |= _moving_paths(pickled.objects.values(), variable.module, workers.sees_program)
         if not workers.is_private:
             replacements |= os_functions.replacements(pickled.objects, variable.module)
-    has_other_pickle = bool(replacements)
+        if workers.gets_only_named and trim is None:
+            trim = slices.trimmer(pickled.objects.values(), pickled.references, snapshot.code.names)
+    has_other_pickle = bool(replacements or trim)
     for pickled in component.values.values():
         replacements |= pickled.stand_ins
     values = [pickled.value for pickled in component.values.values()]
@@ -136,11 +141,11 @@ def _pickle_group(component: _Component, snapshot: Snapshot, workers: Workers) -
         data, references = pickled.data, pickled.references
     else:
         pickler = GraphPickler(as_text=snapshot.as_text)
+        pickler.trim = trim
         data = pickler.dumps(task_checks.after(values, checks), replacements=replacements)
         references = pickler.references
-    return Group(
-        tuple(component.values), values, data, component.objects, replacements, references.stored, checks
-    )
+    variables = tuple(component.values)
+    return Group(variables, values, data, component.objects, replacements, references.stored, checks, trim)
 
 
 def _moving_paths(objects: Iterable[Any], module_name: str, is_local: bool) -> dict[int, Replacement]:

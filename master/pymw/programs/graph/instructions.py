@@ -110,7 +110,7 @@ def _tested_strings(steps: list[dis.Instruction]) -> Iterator[str]:
 
     Code that assigns the attribute itself has a cache only if the test decides about the assignment.
     """
-    steps = [part for step in steps if step.opname not in _WITHOUT_MEANING for part in _parts_of(step)]
+    steps = [part for step in steps if step.opname not in _WITHOUT_MEANING for part in parts_of(step)]
     assigned = {step.argval for step in steps if step.opname == "STORE_ATTR"}
     for position, step in enumerate(steps):
         if not loads_string(step):
@@ -132,7 +132,7 @@ def _tested_strings(steps: list[dis.Instruction]) -> Iterator[str]:
             yield step.argval
 
 
-def _parts_of(step: dis.Instruction) -> list[dis.Instruction]:
+def parts_of(step: dis.Instruction) -> list[dis.Instruction]:
     """Divide a step that stands for two since Python 3.13, such as STORE_FAST_LOAD_FAST."""
     operations = re.findall("(?:LOAD|STORE)_FAST", step.opname)
     if len(operations) < 2:

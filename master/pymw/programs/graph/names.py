@@ -24,6 +24,8 @@ from pymw.programs.graph.instructions import ATTRIBUTE_OPERATIONS, GLOBAL_READS,
 
 IDENTIFIER = re.compile(r"\b[^\W\d]\w*")
 _MARKED_IDENTIFIER = re.compile(r"@([^\W\d]\w*)")  # as in table.query("a > @limit")
+_FIELD = re.compile(r"\{\w*(\.[\w.]+)")  # as in "{0.unit}".format(sample)
+_NOT_OF_ATTRIBUTES = (*GLOBAL_READS, "STORE_GLOBAL", "STORE_NAME", "IMPORT_NAME")
 # These find variables by their names in a string: Python's own, and those of numexpr, duckdb and patsy.
 _EVALUATING_GLOBALS = frozenset(("eval", "exec", "timeit"))
 _EVALUATING_ATTRIBUTES = frozenset(("evaluate", "sql", "dmatrix", "dmatrices"))
@@ -36,6 +38,8 @@ class Names(NamedTuple):
         read: The globals and built-in names that it needs.
         globals: These, and the globals that it may need: in an evaluated string, or in a class's body.
         passed_on: The globals that it uses as objects, as in `f(config)`, and not only as `config.size`.
+        used_whole: The globals and attributes that it uses in that way, or whose `__dict__` it takes.
+        attributes: The attributes that it may use, also through strings such as "unit" and "{0.unit}".
         assigned_globals: The globals that it assigns.
         assigned_attributes: The attributes that it assigns, of any object.
         assigned_nonlocals: The variables of its closure that it assigns.
@@ -52,6 +56,8 @@ class Names(NamedTuple):
     read: frozenset[str]
     globals: frozenset[str]
     passed_on: frozenset[str]
+    used_whole: frozenset[str]
+    attributes: frozenset[str]
     assigned_globals: frozenset[str]
     assigned_attributes: frozenset[str]
     assigned_nonlocals: frozenset[str]
@@ -90,7 +96,8 @@ def _names_without_inner_code(code: CodeType) -> Names:
 
     loaded = arguments_of(*GLOBAL_READS)
     strings = [step.argval for step in steps if instructions.loads_string(step)]
-    possible_globals = loaded.union(_names_in_strings(strings, loaded, code.co_names))
+    in_strings = set(_names_in_strings(strings, loaded, code.co_names))
+    possible_globals = loaded | in_strings
     passed_on = frozenset(
         step.argval
         for step, following in pairwise(steps)
@@ -102,6 +109,8 @@ def _names_without_inner_code(code: CodeType) -> Names:
         read=loaded - arguments_of("STORE_NAME"),  # a class's body reads its own attributes in the same way
         globals=possible_globals,
         passed_on=passed_on,
+        used_whole=frozenset(_used_whole(steps)),
+        attributes=frozenset((*in_strings, *_attributes(steps, strings))),
         assigned_globals=arguments_of("STORE_GLOBAL"),
         assigned_attributes=arguments_of("STORE_ATTR"),
         assigned_nonlocals=arguments_of("STORE_DEREF", "DELETE_DEREF"),
@@ -116,11 +125,37 @@ def _names_without_inner_code(code: CodeType) -> Names:
     return names if opcodes.are_known(steps) else _in_doubt(names, code)
 
 
+def _used_whole(steps: list[dis.Instruction]) -> Iterator[str]:
+    for step, following in pairwise(steps):
+        is_read = step.opname in GLOBAL_READS or step.opname == "LOAD_ATTR"
+        if is_read and not takes_attribute(following):
+            yield step.argval
+
+
+def takes_attribute(step: dis.Instruction) -> bool:
+    """Return whether a step uses only one named attribute of the value that the step before it has loaded."""
+    return step.opname in ATTRIBUTE_OPERATIONS and step.argval != "__dict__"
+
+
+def _attributes(steps: list[dis.Instruction], strings: list[str]) -> Iterator[str]:
+    for previous, step in pairwise(steps):
+        if step.opcode in dis.hasname and step.opname not in _NOT_OF_ATTRIBUTES:
+            yield step.argval
+        elif step.opname == "MATCH_CLASS" and type(previous.argval) is tuple:  # as in `case Cell(size=1)`
+            yield from previous.argval
+    yield from filter(str.isidentifier, strings)
+    for string in strings:
+        for attributes in _FIELD.findall(string):
+            yield from IDENTIFIER.findall(attributes)
+
+
 def _in_doubt(names: Names, code: CodeType) -> Names:
     """Return the names of code that may use each of them in any way, and that has no caches."""
     return names._replace(
         globals=names.globals.union(code.co_names),
         passed_on=frozenset(code.co_names),
+        used_whole=frozenset(code.co_names),
+        attributes=names.attributes.union(code.co_names),
         assigned_attributes=frozenset(code.co_names),
         may_write=True,
         tested=frozenset(),

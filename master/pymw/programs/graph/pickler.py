@@ -15,7 +15,7 @@ from __future__ import annotations
 import io
 import os
 import pickle
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from types import CellType, FunctionType, MethodType, ModuleType
 from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary, WeakSet, WeakValueDictionary
@@ -54,11 +54,13 @@ class GraphPickler(pickling.WorkerPickler):
         definitions: The definitions that it has referred to, by id.
         refuses_pymw: Whether it stops at an object of PyMW, instead of pickling all that a master has.
         has_complete_classes: Whether the worker's classes have their methods when it loads the pickle.
+        trim: Returns what to write for an object, if slices must go without their rest (slices.py).
     """
 
     memo: Any
     refuses_pymw = False
     has_complete_classes = True
+    trim: Callable[[Any], Any] | None = None
 
     def __init__(self, file: Any = None, as_text: bool = False, for_arguments: bool = False) -> None:
         """Prepare to write a variable, or the arguments of a call. `dumps` needs no file."""
@@ -135,7 +137,7 @@ class GraphPickler(pickling.WorkerPickler):
             return rebuilding.reduce_cached_function(obj)
         if kind is FunctionType and (module_name := module_of_globals(obj)) is not None:
             return self._reduce_function(obj, module_name)
-        return super().reducer_override(obj)
+        return super().reducer_override(obj if self.trim is None else self.trim(obj))
 
     def _reduce_cell(self, cell: CellType) -> Any:
         """Pickle a cell as an object, unlike cloudpickle, so that closures which share it still do."""

@@ -22,9 +22,18 @@ from pymw_worker.task_process import program_state
 
 from pymw.errors import FunctionError
 from pymw.programs.changes.versions import Versions
-from pymw.programs.graph import call_arguments, changed_by_tasks, parts, secret_variables, task_checks
+from pymw.programs.graph import (
+    call_arguments,
+    changed_by_tasks,
+    parts,
+    secret_variables,
+    slices,
+    task_checks,
+    withheld,
+)
 from pymw.programs.graph.definition_pickler import DefinitionPickler
 from pymw.programs.graph.definitions import has_identity
+from pymw.programs.graph.dependencies import Dependencies
 from pymw.programs.graph.differences import Differences
 from pymw.programs.graph.groups import Group, make_groups
 from pymw.programs.graph.pickler import GraphPickler, Replacement
@@ -61,7 +70,8 @@ class Program:
 
     Attributes:
         snapshot: What the function reaches. It no longer has the pickles of single variables.
-        sent: The variables that are sent, with their values.
+        sent: The variables that own workers get, with their values. A run's keys cover these on all workers.
+        only_for_own_workers: Those that it has for a run on own workers, and would withhold from strangers.
         imports: The imports that loading and calling the function may cause.
         packages: The top-level names of the modules that the function can get at.
         versions: Tell a worker when to replace what its tasks have changed in the variables.
@@ -73,8 +83,12 @@ class Program:
         self._workers = workers
         self._differences = Differences(snapshot, workers)
         self._task_checks = TaskChecks(snapshot, workers)
+        self.only_for_own_workers: set[Variable] = set()
+        self._left_out: set[Variable] = set()
+        self._refusals: list[withheld.Refusal] = []
         sendable = self._sendable_variables()
         self.sent = {variable: pickled.value for variable, pickled in sendable.items()}
+        sendable = {variable: sendable[variable] for variable in sendable if variable not in self._left_out}
         self._groups = make_groups(sendable, snapshot, workers, cache.groups)
         self._group_with = {object_id: group for group in self._groups for object_id in group.objects}
         self.imports: list[Import] = []
@@ -95,22 +109,36 @@ class Program:
             for variable, pickled in variables.pickled.items()
             if variable not in variables.in_definitions
         }
-        withheld: set[Variable] = set()
+        secrets: set[Variable] = set()
         if not self._workers.is_private:
-            withheld = secret_variables.find(candidates, variables.required)
+            secrets = secret_variables.find(candidates, variables.required)
+        if self.snapshot.named is not None:
+            self._withhold(candidates, secrets, self.snapshot.named)
+        checked = variables.readable - self._left_out
         sendable = {}
         for variable, pickled in reversed(candidates.items()):
             if pickled.error is not None and variable in variables.required:
                 raise _unsendable_error(variable, pickled) from pickled.error
-            if variable in withheld:
-                if variable in variables.readable:
+            if variable in secrets:
+                if variable in checked:
                     self._differences.check_withheld(variable)
                 continue
-            if variable in variables.readable:
+            if variable in checked:
                 self._differences.check_variable(variable, pickled)
             if pickled.error is None:
                 sendable[variable] = pickled
         return sendable
+
+    def _withhold(
+        self, values: dict[Variable, PickledValue], secrets: set[Variable], named: Snapshot
+    ) -> None:
+        """Find the variables that the task's code does not name, and leave them out for strangers."""
+        unnamed = withheld.find(values, named)
+        if not self._workers.gets_only_named:
+            self.only_for_own_workers = {each for each in unnamed - secrets if values[each].error is None}
+            return
+        self._left_out = unnamed
+        self._refusals = withheld.refusals(unnamed, secrets, self.snapshot, named)
 
     def _note_imports_of_variables(self) -> None:
         variables, modules = self.snapshot.variables, self.snapshot.modules
@@ -137,7 +165,9 @@ class Program:
         pickles = {
             variable: pickled.data
             for variable, pickled in variables.pickled.items()
-            if variable not in variables.in_definitions and variable != CALLED
+            if variable not in variables.in_definitions
+            and variable != CALLED
+            and variable not in self._left_out
         }
         # `sim.history = []` is another state, even if the program's last list was empty as well.
         object_ids = {
@@ -147,6 +177,11 @@ class Program:
         }
         imported_modules = self.snapshot.modules.imported
         return Versions(pickles | variables.listings, object_ids, imported_modules, self._workers.is_local)
+
+    def names_all(self, dependencies: Dependencies) -> bool:
+        """Return whether no variable is withheld that arguments with these dependencies may need."""
+        named = self.snapshot.named
+        return named is None or not self._workers.gets_only_named or named.covers(dependencies)
 
     def pickle_function(
         self,
@@ -168,7 +203,7 @@ class Program:
             program_state.State,  # its docstring explains the arguments
             (name_of(function), getattr(function, "__module__", None)),
             {name: pickler.empty_function_of(name) for name in by_value},
-            snapshot.definitions.by_name,
+            self._definitions_to_send(),
             (sorted(modules.imported), self.versions.of_imported_modules, self.versions.of_others),
             (modules.submodules, sorted(modules.importable_by_value)),
             [self._group_for_worker(group, pickle_of(group)) for group in self._groups],
@@ -177,6 +212,7 @@ class Program:
             self._workers.folder(),
             self._modules_to_import_anew(),
             settings.early,
+            self._refusals,
         )
         state = changed_by_tasks.with_watch(state, self._groups, snapshot, self._workers, is_bound)
         state = self._task_checks.added_to(state, left_by_calls.checks(snapshot, self._workers))
@@ -187,6 +223,19 @@ class Program:
         for group in self._groups:
             stored += group.stored
         return data, tuple(stored)
+
+    def _definitions_to_send(self) -> dict[tuple[str, str], Any]:
+        """Return the script's functions and classes, without those that only withheld variables lead to."""
+        snapshot = self.snapshot
+        definitions = snapshot.definitions.by_name
+        if snapshot.named is None or not self._workers.gets_only_named:
+            return definitions
+        named = snapshot.named.definitions.by_name
+        if not definitions.keys() <= named.keys():  # a run's key covers the modules that all of them need
+            pickler = DefinitionPickler(None, snapshot.definitions, snapshot.as_text)
+            pickler.dumps(definitions)
+            self._note_imports(pickler.references, are_certain=False)
+        return {name: definition for name, definition in definitions.items() if name in named}
 
     def _modules_to_import_anew(self) -> list[str]:
         """Return the modules whose import in an earlier task may have copied the program's earlier values."""
@@ -214,8 +263,11 @@ class Program:
         self._differences.check_arguments(call, pickler.references, objects)
         groups = self._groups_to_carry(call, objects, len(data))
         checks = self._task_checks.of_arguments(objects, pickler.references)
-        if groups or checks:
-            return self._pickle_with_groups(call, groups, checks)
+        trim = None
+        if self._workers.gets_only_named:
+            trim = slices.trimmer(objects.values(), pickler.references, self.snapshot.code.names)
+        if groups or checks or trim:
+            return self._pickle_with_groups(call, groups, checks, trim)
         return data
 
     def _groups_to_carry(self, call: Any, objects: dict[int, Any], size: int) -> list[Group]:
@@ -231,7 +283,9 @@ class Program:
             self._differences.warn_of_copied_argument(groups[0].variables[0])
         return []
 
-    def _pickle_with_groups(self, call: Any, groups: list[Group], checks: list[PickledCall]) -> bytes:
+    def _pickle_with_groups(
+        self, call: Any, groups: list[Group], checks: list[PickledCall], trim: Callable[[Any], Any] | None
+    ) -> bytes:
         variables: list[tuple[Any, ...]] = []
         values: list[Any] = []
         replacements: dict[int, Replacement] = {}
@@ -240,7 +294,9 @@ class Program:
             values += group.values
             replacements |= group.replacements
             checks = checks + group.checks
+            trim = trim or group.trim
         pickler = GraphPickler(as_text=self.snapshot.as_text, for_arguments=True)
+        pickler.trim = trim
         pickler.remakes_locks = True  # locks in the arguments themselves were refused before
         assignment = PickledCall(program_state.carry, variables, task_checks.after(values, checks))
         data = pickler.dumps(assignment, call, replacements=replacements)

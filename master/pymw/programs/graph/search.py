@@ -68,16 +68,20 @@ class Search:
         postponed: The steps that wait until code with their name is found, or until the end.
         is_readable: Whether the task's code leads to the current step. It does not in the last phase, which
             visits the rest of the imported modules.
+        is_by_name: Whether it follows only what the code names. Its snapshot then watches no contents.
         imported_variables: The globals of imported modules, and the attributes of their classes.
     """
 
-    def __init__(self, snapshot: Snapshot, cache: dict[Variable, PickledValue]) -> None:
+    def __init__(
+        self, snapshot: Snapshot, cache: dict[Variable, PickledValue], is_by_name: bool = False
+    ) -> None:
         """Begin. Values in `cache` are used instead of the program's present ones; new ones are added."""
         self.snapshot = snapshot
         self.visited = Visited()
         self.queue: deque[Step] = deque()
         self.postponed: list[Postponed] = []
         self.is_readable = True
+        self.is_by_name = is_by_name
         self.imported_variables: set[Variable] = set()
         self._cache = cache
 
@@ -100,6 +104,8 @@ class Search:
         if variable in self.snapshot.variables.pickled:
             return False
         pickled = self._pickle(variable, value)
+        if self.is_by_name:
+            return False
         watch = self.snapshot.watch
         if pickled.error is not None:
             if self.is_readable and not handles.is_opened(value):  # the program may make it picklable
@@ -115,7 +121,7 @@ class Search:
         A constant one belongs to Python or a metaclass, and is not pickled again to look for changes.
         """
         self.snapshot.variables.in_definitions.add(variable)
-        if not is_constant:
+        if not is_constant or self.is_by_name:
             self.add_variable(variable, value)
         elif variable not in self.snapshot.variables.pickled:
             self._pickle(variable, value)

@@ -2,9 +2,9 @@
 
     import config                      # config.py has API_KEY = os.environ["API_KEY"], and STEPS = 10
     def simulate():
-        return run(config.STEPS)
+        return run(config.STEPS, upload=config.API_KEY is not None)
 
-    master.submit(simulate)            # all globals of config are sent, but API_KEY must not be
+    master.submit(simulate)            # the code names both, but API_KEY must not be sent
 
 A secret is sent all the same if the function requires it, or if it is written in a source that is sent.
 """

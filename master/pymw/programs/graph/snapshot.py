@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import dataclass, field
+from types import FunctionType
 from typing import Any
 
 from pymw.programs.changes.watch import Watch
@@ -47,11 +48,13 @@ class Definitions:
     Attributes:
         by_name: Those that are sent by value, by module and qualified name.
         function_ids: The ids of functions whose defaults and attributes are variables, and of their cells.
+        functions: Those functions, by the place of their code.
         class_variables: By the id of a class that is sent by value, the attributes that are variables.
     """
 
     by_name: dict[tuple[str, str], Any] = field(default_factory=dict)
     function_ids: set[int] = field(default_factory=set)
+    functions: dict[Variable, FunctionType] = field(default_factory=dict)
     class_variables: dict[int, list[str]] = field(default_factory=dict)
 
 
@@ -144,6 +147,7 @@ class Snapshot:
         stand_ins: What is sent instead of the unpicklable parts of variables, by their ids.
         watch: Tells whether the snapshot still matches the program.
         function_has_state: Whether a call can change the callable itself, as a method can change `self`.
+        named: The part of it that the task's code names, if the rest must not reach strangers.
     """
 
     as_text: bool
@@ -155,6 +159,7 @@ class Snapshot:
     stand_ins: dict[int, Replacement] = field(default_factory=dict)
     watch: Watch = field(default_factory=Watch)
     function_has_state: bool = False
+    named: Snapshot | None = None
 
     def covers(self, dependencies: Dependencies) -> bool:
         """Return whether arguments with these dependencies need nothing that the snapshot lacks."""

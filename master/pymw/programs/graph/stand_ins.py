@@ -33,7 +33,7 @@ _BOUND_METHODS = (MethodType, BuiltinFunctionType, MethodWrapperType)
 # Special methods that Python calls by itself, to create, inspect or remove an object.
 _NOT_A_USE = {
     *("__new__", "__init__", "__del__", "__init_subclass__", "__class_getitem__", "__subclasshook__"),
-    *("__class__", "__set_name__"),
+    *("__class__", "__set_name__", "__repr__"),
 }
 
 
@@ -78,11 +78,16 @@ def stand_in(obj: Any, variable_name: str, reason: str) -> PickledCall:
         f"the task uses an object of type {kind.__name__} in {variable_name}, which cannot be sent "
         f"({reason}): make it in the function, or pass plain values"
     )
-    lineage = [(module_name_of(base), base.__qualname__) for base in kind.__mro__]
-    return PickledCall(unsent.stand_in, message, _special_methods(kind), lineage)
+    return PickledCall(unsent.stand_in, message, special_methods(kind), lineage(kind))
 
 
-def _special_methods(kind: type) -> list[str]:
+def lineage(kind: type) -> list[tuple[str, str]]:
+    """Return the module and the qualified name of a class, and of each of its bases."""
+    return [(module_name_of(base), base.__qualname__) for base in kind.__mro__]
+
+
+def special_methods(kind: type) -> list[str]:
+    """Return the special methods through which code can use an instance of a class."""
     names = set()
     for base in kind.__mro__[:-1]:  # without `object`
         for name, attribute in vars(base).copy().items():

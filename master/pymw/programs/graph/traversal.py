@@ -9,18 +9,22 @@
 So the traversal alternates: code names variables, and their pickles show more code. It has two phases. The
 first follows the task's code, and finds the *readable* variables. The second adds the rest of the program's
 imported modules, in case code gets at them in a way that its names do not show.
+
+Code that computes any name makes all of these modules readable. That is right for a run's key, but too much
+for strangers. For them the first phase runs once more, and follows only names (by_name.py).
 """
 
 from __future__ import annotations
 
 import sys
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from functools import partial
 from typing import Any
 
+from pymw.programs.graph.by_name import NamedAttributes, Requested
 from pymw.programs.graph.dependencies import Dependencies
 from pymw.programs.graph.instructions import Lookup
-from pymw.programs.graph.search import Attribute, Search, Step
+from pymw.programs.graph.search import Attribute, Postponed, Search, Step
 from pymw.programs.graph.snapshot import Snapshot
 from pymw.programs.graph.variables import CALLED, PickledValue, Variable
 from pymw.programs.graph.visit_classes import visit_attribute, visit_definition
@@ -49,13 +53,7 @@ def take_snapshot(
     """
     snapshot = Snapshot(as_text)
     search = Search(snapshot, {} if cache is None else cache)
-    snapshot.function_has_state = search.add_variable(CALLED, function)
-    for dependencies in (snapshot.variables.pickled[CALLED].dependencies, *extra):
-        snapshot.modules.passed_on |= dependencies.module_objects
-        _visit_dependencies(search, dependencies)
-        for name in sorted(dependencies.modules - sys.modules.keys()):  # as from the option `modules`
-            visit_late_import(search, name, is_read=True)
-
+    _begin(search, function, extra)
     _visit_readable(search, may_guess)
     snapshot.variables.readable = set(snapshot.variables.pickled)
     snapshot.reached = search.visited.copy()
@@ -64,6 +62,37 @@ def take_snapshot(
     _visit_rest(search)
     snapshot.watch.start()
     return snapshot
+
+
+def take_named_part(
+    snapshot: Snapshot,
+    extra: Iterable[Dependencies],
+    requested: Requested,
+    cache: dict[Variable, PickledValue],
+) -> Snapshot:
+    """Return the part of a snapshot that its code names, given the `extra` and `cache` that it had."""
+    named = Snapshot(snapshot.as_text)
+    search = Search(named, cache, is_by_name=True)
+    named.reached = search.visited
+    _begin(search, snapshot.variables.pickled[CALLED].value, extra)
+    while True:
+        while search.queue:
+            _take(search, search.queue.popleft())
+        _visit_attributes_of_module_objects(search)
+        if search.postponed:
+            _queue_postponed(search, NamedAttributes(named, requested).includes)
+        if not search.queue:
+            return named
+
+
+def _begin(search: Search, function: Any, extra: Iterable[Dependencies]) -> None:
+    snapshot = search.snapshot
+    snapshot.function_has_state = search.add_variable(CALLED, function)
+    for dependencies in (snapshot.variables.pickled[CALLED].dependencies, *extra):
+        snapshot.modules.passed_on |= dependencies.module_objects
+        _visit_dependencies(search, dependencies)
+        for name in sorted(dependencies.modules - sys.modules.keys()):  # as from the option `modules`
+            visit_late_import(search, name, is_read=True)
 
 
 def _take(search: Search, step: Step) -> None:
@@ -95,7 +124,7 @@ def _visit_readable(search: Search, may_guess: bool) -> None:
             for name in sorted(name for name, _ in imported.own_modules()):
                 visit_module(search, name)
         _visit_attributes_of_module_objects(search)
-        _queue_postponed(search)
+        _queue_postponed(search, _readable_steps(search.snapshot))
         if Lookup.ATTRIBUTE in code.lookups:  # as in getattr(sys.modules[__name__], name)
             code.computes_names_in.update(filter(is_by_value, search.snapshot.modules.passed_on))
         if search.queue:
@@ -117,13 +146,17 @@ def _visit_attributes_of_module_objects(search: Search) -> None:
             visit_global(search, module_name, name)
 
 
-def _queue_postponed(search: Search) -> None:
-    """Queue the postponed steps whose names the code has by now."""
-    names = search.snapshot.code.names | search.snapshot.code.late_names
-    may_use_any_name = _may_use_any_name(search.snapshot)
+def _readable_steps(snapshot: Snapshot) -> Callable[[Postponed], bool]:
+    """Return what tells whether the code has a postponed step's name by now, or may compute it."""
+    names = snapshot.code.names | snapshot.code.late_names
+    may_use_any_name = _may_use_any_name(snapshot)
+    return lambda postponed: may_use_any_name or postponed.name in names
+
+
+def _queue_postponed(search: Search, is_due: Callable[[Postponed], bool]) -> None:
     still_postponed = []
     for postponed in search.postponed:
-        if may_use_any_name or postponed.name in names:
+        if is_due(postponed):
             search.queue.append(postponed.step)
         else:
             still_postponed.append(postponed)

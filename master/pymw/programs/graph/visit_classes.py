@@ -148,6 +148,13 @@ def _is_ordinary(attribute: Attribute) -> bool:
     return metaclass in (type, ABCMeta) or is_own(metaclass.__module__)
 
 
+def _is_data(attribute: Attribute) -> bool:
+    """Return whether a class's attribute is an ordinary variable, and neither a method nor an inner class."""
+    value = attribute.value
+    is_code = issubclass(type(value), type) or hasattr(type(value), "__get__") or imported.is_code(value)
+    return _is_ordinary(attribute) and not is_code
+
+
 def _is_special(name: str) -> bool:
     return name.startswith("__") and name.endswith("__")
 
@@ -162,7 +169,10 @@ def _visit_class(search: Search, owner: Owner) -> None:
     if not is_immutable(cls):  # the program cannot assign its attributes, and neither can a worker
         search.snapshot.watch.cls(cls)
         for attribute in list_attributes(search, owner):
-            visit_attribute(search, attribute)
+            if search.is_by_name and _is_data(attribute):
+                search.postpone(attribute.name, attribute)
+            else:  # libraries call methods that the program's code never names
+                visit_attribute(search, attribute)
         visit_changed_fields(search, owner)
     if isinstance(cls, EnumMeta):
         _visit_changed_member_values(search, owner)

@@ -25,7 +25,7 @@ from pymw.programs.graph.variables import Variable
 from pymw.programs.graph.visit_modules import LAZY_IMPORT, visit_import, visit_late_import, visit_module
 from pymw.programs.own_modules import source_imports, unloaded
 from pymw.programs.own_modules.by_value import is_by_value
-from pymw.programs.own_modules.module_origin import is_own
+from pymw.programs.own_modules.module_origin import is_own, prefixes
 from pymw.programs.settings import handles
 
 _SET_BY_WORKER = ("__builtins__", "__name__", "__spec__", "__loader__")
@@ -46,7 +46,7 @@ def visit_code(search: Search, function: FunctionCode) -> None:
     _visit_import_statements(search, function)
     if "modules" in names.all:
         _visit_sys_modules(search, module_name, names)
-    if is_by_value(module_name):  # the globals of an imported module are all sent anyway
+    if is_by_value(module_name):  # visit_module has found the globals of an imported module
         search.snapshot.modules.by_value[module_name] = None
         search.require(Variable(module_name, (), name) for name in names.read)
         for name in sorted(names.globals | names.assigned_globals):
@@ -109,6 +109,9 @@ def _visit_import_statements(search: Search, function: FunctionCode) -> None:
         if search.is_readable and statement.module not in sys.modules:
             search.snapshot.modules.unloaded.add(statement.module)
         visit_import(search, statement.module, binds_module=not statement.names)
+        if search.is_by_name and not statement.names:  # `import lab.tables` assigns `lab`
+            for package_name in filter(is_own, prefixes(statement.module)[:-1]):
+                visit_import(search, package_name, binds_module=True)
         for submodule in statement.taken():
             visit_import(search, submodule, binds_module=True)
         if "*" in statement.names and is_own(statement.module):  # as for import_module("models." + name)

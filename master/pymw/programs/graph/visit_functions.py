@@ -103,6 +103,7 @@ def _visit_function(search: Search, owner: Owner) -> None:
     function_ids = search.snapshot.definitions.function_ids
     function_ids.add(id(function))
     function_ids.update(map(id, function.__closure__ or ()))
+    search.snapshot.definitions.functions[owner.variable("__code__")] = function
     search.snapshot.watch.function(function)
     variables = _variables_of_function(search, owner)
     for variable, value in variables.items():

@@ -6,7 +6,8 @@
         return run(config.STEPS)
     master.submit(simulate)            # the worker's `import config` gives 10 again
 
-So all variables of the program's imported modules are sent, however code may get at them.
+So own workers get all variables of the program's imported modules, however code may get at them. Strangers
+get those that the code names (by_name.py).
 """
 
 from __future__ import annotations

@@ -27,6 +27,10 @@ _ANY_NAME = re.compile(r"[A-Za-z_]\w*(?:[.:][A-Za-z_]\w*)*\.?", re.ASCII)
 _DOTTED_NAME = re.compile(r"(?<![\w./-])[A-Za-z_]\w*(?:[.:][A-Za-z_]\w*)+(?![\w/-])", re.ASCII)
 
 
+class FoundModule(str):
+    """A name that PyMW has added to the option `modules`. Unlike the user's, it sends no unnamed variable."""
+
+
 def find(
     strings: Iterable[str], files: Iterable[Path] = (), mentions: Set[str] = frozenset()
 ) -> frozenset[str]:

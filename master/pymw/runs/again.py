@@ -93,7 +93,7 @@ class Again(RunDispatcher):
         """Submit all failed tasks. Raises RunError if the run does not have the code of one."""
         functions: dict[int, tuple[UserFunction, CodeBundle, Options]] = {}
         tasks: list[Future[Any]] = []
-        function_keys = FunctionKeys(self._store)
+        function_keys = FunctionKeys(self._store, self._whole_storages)
         keys = {number: key for key, number in self._store.functions.items()}
         with (
             contextlib.closing(store.open_to_read(self._folder)) as kept,

@@ -178,7 +178,8 @@ def test_a_module_that_may_be_missing_is_sent_if_it_is_there(tmp_path: Path) -> 
 def failure(folder: Path, source: str, files: dict[str, str]) -> str:
     """The text of the FunctionError of a program."""
     caught = (
-        "import pickle\nfrom pymw import functions, errors\ntry:\n    functions.pickled(task)\n"
+        "import pickle\nfrom pymw import errors\nfrom pymw.programs import code_bundle\n"
+        "try:\n    code_bundle.pickled(task)\n"
         "    text = ''\nexcept errors.FunctionError as error:\n    text = str(error)\n"
         "with open('result', 'wb') as stream: pickle.dump(text, stream)\n"
     )

@@ -66,8 +66,8 @@ def test_names_resolve_in_a_task_as_in_the_program(
 ) -> None:
     write(tmp_path, FILES)
     source += (
-        "\nimport pickle\nfrom pymw import functions\n"
-        f"code = functions.from_source(task, dep_funcs=[{dep_funcs}], python='3.6-')\n"
+        "\nimport pickle\nfrom pymw.programs import code_bundle\n"
+        f"code = code_bundle.from_source(task, dep_funcs=[{dep_funcs}], python='3.6-')\n"
         "with open('result', 'wb') as stream: pickle.dump((code, code.arguments('t')), stream)\n"
     )
     code, given = run_program(tmp_path, source)

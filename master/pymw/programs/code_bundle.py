@@ -424,11 +424,9 @@ def pickled(
     workers = workers or Workers()
     cache = cache or PickleCache()
     needed = Modules(sends_installed)
-    requested = _add_requested(needed, modules)
+    starts = dependencies, _add_requested(needed, modules)
     try:
-        snapshot, sent_settings = _read_program(
-            function, dependencies, requested, settings, workers, python != HERE, cache
-        )
+        snapshot, sent_settings = _read_program(function, starts, settings, workers, python != HERE, cache)
         program = Program(snapshot, workers, cache)
         lean = lean_function.of(program, function, sent_settings.pickles, workers)
     except Warning:  # the program has made it an error
@@ -482,15 +480,15 @@ def _add_requested(needed: Modules, modules: Iterable[ModuleLike]) -> Requested:
 
 def _read_program(
     function: Any,
-    dependencies: Dependencies,
-    requested: Requested,
+    starts: tuple[Dependencies, Requested],
     settings: Settings,
     workers: Workers,
     as_text: bool,
     cache: PickleCache,
 ) -> tuple[Snapshot, PackedSettings]:
-    """Return what a function reaches, and the settings that concern it."""
+    """Return what a function reaches, also from `starts`, and the settings that concern it."""
     replaced.warn()
+    dependencies, requested = starts
     extra = [dependencies, Dependencies(modules=requested.entered)]
     may_guess = workers.is_private
     snapshot = take_snapshot(function, extra, as_text, may_guess, cache.values)

@@ -28,7 +28,6 @@ from pymw_packager.launcher_config import MODULES, PYTHON_MIN, LauncherConfig
 from pymw_packager.names import (
     APP,
     VERSION_XML,
-    config_name,
     hash_in,
     launcher_name,
     normal_version,
@@ -76,18 +75,13 @@ class Verdict:
 
 @dataclass(frozen=True)
 class _Subject:
-    """The facts that the single checks need, and the warnings that they add.
-
-    Attributes:
-        is_inside: whether the configuration is in the launcher, not in a separate file.
-    """
+    """The facts that the single checks need, and the warnings that they add."""
 
     folder: Path
     platform: Platform
     launcher: str
     listed: VersionXml
     config: LauncherConfig
-    is_inside: bool
     warnings: list[str] = field(default_factory=list)
 
 
@@ -140,12 +134,11 @@ def _faults(folder: Path, files: tuple[CheckedFile, ...], warnings: list[str]) -
         launcher = launcher_name(normal_version(folder.parent.name), platform, runtime_of(folder.name))
         listed = version_xml.read(folder / VERSION_XML)
         config = launcher_config.of_app_version(folder)
-        is_inside = in_launcher.read(folder / launcher) is not None
     except (PackagerError, PlatformError) as error:
         yield str(error)
         return
     yield from _name_faults(files, listed)
-    subject = _Subject(folder, platform, launcher, listed, config, is_inside, warnings)
+    subject = _Subject(folder, platform, launcher, listed, config, warnings)
     checks: list[Callable[[_Subject], Iterator[str]]] = [
         _version_xml_faults,
         _launcher_faults,
@@ -182,8 +175,6 @@ def _version_xml_faults(subject: _Subject) -> Iterator[str]:
     if subject.listed.main_program != subject.launcher:
         yield f"version.xml starts {subject.listed.main_program} instead of {subject.launcher}."
     needed = {subject.launcher, subject.config.worker}
-    if not subject.is_inside:
-        needed.add(config_name(subject.launcher))
     if subject.config.payload:
         needed.add(subject.config.payload.name)
     for name in sorted(needed - set(subject.listed.files)):
@@ -213,24 +204,18 @@ def _launcher_faults(subject: _Subject) -> Iterator[str]:
 
 def _config_faults(subject: _Subject) -> Iterator[str]:
     config = subject.config
-    name = subject.launcher if subject.is_inside else config_name(subject.launcher)
+    name = subject.launcher
     if config.python_min != PYTHON_MIN:
         yield f"{name} has python_min {config.python_min} instead of {PYTHON_MIN}."
     for module in set(MODULES[subject.platform.system]) - set(config.modules):
         yield f"{name} does not ask for the module {module}, which the worker needs."
     if config.trust and not config.valid_keys:
         yield f"{name} trusts keys that are all revoked, so that no task would run."
-    if not subject.is_inside:
-        subject.warnings.append(
-            f"{name} is a separate file, as earlier versions of pymw-package made it: a compromised "
-            "server can start this launcher with another one, and run anything on volunteers' computers, "
-            "whatever keys it trusts; build a new version, and change the project's code signing key."
-        )
 
 
 def _worker_faults(subject: _Subject) -> Iterator[str]:
     path, expected = subject.folder / subject.config.worker, subject.config.worker_sha256
-    if subject.is_inside and (sha256 := sha256_of(path)) != expected:
+    if (sha256 := sha256_of(path)) != expected:
         yield f"{path.name} has the SHA-256 {sha256}, where the configuration says {expected}."
     worker_archive.verify(path)
 

@@ -131,7 +131,7 @@ class _Build:
     """The request for an app version, as far as its launcher tells."""
 
     def __init__(self, folder: Path, launcher: str) -> None:
-        config = launcher_config.of_launcher(folder / launcher, folder / launcher)
+        config = launcher_config.of_launcher(folder / launcher)
         program = in_launcher.put((folder / launcher).read_bytes(), b"")
         self.payload = config.payload
         python = (config.payload.python, config.payload.version) if config.payload else None

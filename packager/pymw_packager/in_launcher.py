@@ -42,7 +42,7 @@ def sealed(launcher: bytes, text: bytes) -> bytes:
 
 
 def is_damaged(launcher: bytes) -> bool:
-    """Return whether a launcher has changed since it was built; False if it is too old to say."""
+    """Return whether a launcher has changed since it was built; False if it has no seal."""
     seal = re.search(re.escape(_SEAL) + rb"(\S*)", text_in(launcher) or b"")
     return seal is not None and seal[1] != _sha256(launcher)
 
@@ -57,7 +57,7 @@ def unsealed(text: bytes) -> bytes:
 
 
 def text_in(launcher: bytes) -> bytes | None:
-    """Return the configuration in a launcher; None if it has no place for one, as earlier ones."""
+    """Return the configuration in a launcher; None if it has no place for one."""
     room = _room(launcher)
     return None if room is None else launcher[room.start : room.stop].rstrip(b"\0")
 

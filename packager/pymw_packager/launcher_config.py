@@ -9,8 +9,7 @@ from pymw_platforms import load
 
 from pymw_packager import in_launcher, task_keys
 from pymw_packager.errors import FormatError
-from pymw_packager.files import read_text
-from pymw_packager.names import config_name, launcher_name, normal_version, platform_of, runtime_of
+from pymw_packager.names import launcher_name, normal_version, platform_of, runtime_of
 
 FORMAT = "1"
 # The oldest Python that the worker runs under, and the modules that it cannot do without.
@@ -44,7 +43,7 @@ class LauncherConfig:
 
     Attributes:
         worker: file name of the worker archive.
-        worker_sha256: of the worker archive, 64 hexadecimal digits; None in files of earlier packages.
+        worker_sha256: of the worker archive, 64 hexadecimal digits.
         python_min: oldest Python that may be used, such as ``2.5``.
         python_max: newest minor version that may be used; None: no limit.
         bits: 32 or 64; None: either.
@@ -105,16 +104,6 @@ _PAYLOAD = {"name": _FILE, "sha256": "[0-9a-f]{64}", "size": r"\d+", "python": _
 _PYTHON = {"payload_python", "payload_version"}
 
 
-def read(path: Path) -> LauncherConfig:
-    """Return the configuration that an earlier package has in a separate file.
-
-    Raises:
-        FormatError: it is not a configuration of this format.
-        StorageError: the file cannot be read.
-    """
-    return parse(read_text(path), path.name)
-
-
 def parse(text: str, name: str) -> LauncherConfig:
     """Return the configuration that a text holds.
 
@@ -150,26 +139,20 @@ def of_app_version(folder: Path) -> LauncherConfig:
     """
     platform = load(platform_of(folder.name))
     launcher = launcher_name(normal_version(folder.parent.name), platform, runtime_of(folder.name))
-    return of_launcher(folder / launcher, folder / config_name(launcher))
+    return of_launcher(folder / launcher)
 
 
-def of_launcher(launcher: Path, beside: Path) -> LauncherConfig:
+def of_launcher(launcher: Path) -> LauncherConfig:
     """Return the configuration in a launcher.
-
-    Args:
-        launcher: its file.
-        beside: the file that it reads instead if an earlier package made it.
 
     Raises:
         FormatError: it is not a configuration of this format, or there is none.
         StorageError: a file cannot be read.
     """
     inside = in_launcher.read(launcher)
-    if inside is not None:
-        return parse(inside.decode("utf-8", "replace"), f"the configuration in {launcher.name}")
-    if not beside.exists():
+    if inside is None:
         raise FormatError(f"{launcher.name} is damaged, or no launcher: it has no configuration.")
-    return read(beside)
+    return parse(inside.decode("utf-8", "replace"), f"the configuration in {launcher.name}")
 
 
 def _check_entries(entries: dict[str, str]) -> None:

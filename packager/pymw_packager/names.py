@@ -63,11 +63,6 @@ def launcher_name(version: str, platform: Platform, runtime: str = "") -> str:
     return f"{APP}_{version}_{kind}{platform.name}{platform.suffix}"
 
 
-def config_name(launcher: str) -> str:
-    """Return the name under which launchers of earlier packages look for their configuration."""
-    return launcher.removesuffix(".exe") + ".conf"
-
-
 def content_name(stem: str, sha256: str, suffix: str) -> str:
     """Return the name of a file that is known by its content: `STEM_<hash16>SUFFIX`."""
     return f"{stem}_{sha256[:HASH_DIGITS]}{suffix}"

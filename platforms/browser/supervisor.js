@@ -4,7 +4,6 @@ import { encode, file } from "./files.js";
 import { Guest } from "./guest.js";
 
 const ENVIRONMENT = ["PYTHONDONTWRITEBYTECODE=1", "PYTHONHASHSEED=0", "PYTHONUTF8=1"];
-// It is here and not in the worker, because the page also runs older app versions.
 const START = `
 import os, sys, time
 sys.path[0] = "/in/worker.zip"

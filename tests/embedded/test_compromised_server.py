@@ -99,6 +99,7 @@ class Attacker:
             )
         ]
         state = f"job: {'-'.join(digests)}\ncpu: 1.0\nelapsed: 1.0\nstarts: 1\nkills: 0\nstarted: 1.0\n"
+        state += "inner: 0\nreported: 0\nmemory: 0\nchecked: 0\nsecret: \nfolder: \nkept: \n"
         other_key = "ab" * 32
         return [
             self.workunit("honest"),

@@ -62,7 +62,7 @@ def test_a_large_solver_may_also_be_in_a_listed_directory() -> None:
     assert [file.name for file in code.large] == ["bin/solver"]
 
 
-def test_a_command_copies_its_program_if_an_older_worker_has_linked_it(tmp_path, monkeypatch) -> None:
+def test_a_command_copies_its_program_if_it_is_a_link_to_a_download(tmp_path, monkeypatch) -> None:
     download = Path("solver").rename(tmp_path / "download")
     download.chmod(0o644)
     Path("solver").symlink_to(download)

@@ -15,7 +15,7 @@ from pymw_packager.check import app_versions, check
 from pymw_packager.errors import StorageError
 from pymw_packager.interpreters import Runtime
 from pymw_packager.launcher_config import MODULES, LauncherConfig, PayloadEntry
-from pymw_packager.names import config_name, launcher_name
+from pymw_packager.names import launcher_name
 from pymw_packager.progress import Progress
 from pymw_packager.version_xml import VersionXml
 from pymw_platforms import Platform, all_platforms, load
@@ -38,8 +38,8 @@ def plant_runtime(folder: Path, platform: Platform) -> Path:
     return folder
 
 
-def plant(output: Path, platform: Platform, runtime: Path | None, *, is_old: bool = False) -> Path:
-    """Write an app version 1.04 by hand, with headers for programs; an old one has a .conf."""
+def plant(output: Path, platform: Platform, runtime: Path | None) -> Path:
+    """Write an app version 1.04 by hand, with headers for programs."""
     folder = output / "pymw" / "1.04" / platform.name
     folder.mkdir(parents=True)
     launcher = launcher_name("1.04", platform)
@@ -56,18 +56,14 @@ def plant(output: Path, platform: Platform, runtime: Path | None, *, is_old: boo
             version="3.11",
         )
     modules = MODULES[platform.system]
-    sha256 = None if is_old else hashlib.sha256(archive).hexdigest()
+    sha256 = hashlib.sha256(archive).hexdigest()
     config = LauncherConfig(
         worker=worker, worker_sha256=sha256, python_min="2.5", modules=modules, payload=entry
     )
     others = (worker, *((entry.name,) if entry else ()))
     program = native_program(platform)
-    if is_old:
-        (folder / config_name(launcher)).write_text(config.text())
-        others = (config_name(launcher), *others)
-    else:
-        room = in_launcher.BEGIN + bytes(2000) + in_launcher.END
-        program = in_launcher.put(program + room, config.text().encode())
+    room = in_launcher.BEGIN + bytes(2000) + in_launcher.END
+    program = in_launcher.put(program + room, config.text().encode())
     (folder / launcher).write_bytes(program)
     (folder / launcher).chmod(0o755)
     (folder / "version.xml").write_text(VersionXml(launcher, others).text())
@@ -137,16 +133,6 @@ def test_a_good_app_version_has_no_faults(platform: Platform, tmp_path: Path) ->
     verdict = check(folder)
     assert verdict.faults == ()
     assert {file.name for file in verdict.files} == {path.name for path in folder.iterdir()}
-
-
-@pytest.mark.parametrize("platform", [WINDOWS, MAC], ids=lambda platform: platform.name)
-def test_a_separate_configuration_file_passes_with_a_warning(platform: Platform, tmp_path: Path) -> None:
-    verdict = check(plant(tmp_path, platform, None, is_old=True))
-    assert verdict.faults == ()
-    (warning,) = verdict.warnings
-    assert "conf is a separate file" in warning and warning.endswith(
-        "and change the project's code signing key."
-    )
 
 
 def test_signatures_beside_the_files_are_no_fault(windows: Path) -> None:
@@ -276,13 +262,6 @@ def test_an_interpreter_that_cannot_be_executed_is_a_fault_where_that_counts(tmp
         assert [fault.split(": ")[1] for fault in faults] == (
             ["python has no execute permission."] if platform is LINUX else []
         )
-
-
-def test_the_script_that_was_the_launcher_for_32_bit_macs_is_still_good(tmp_path: Path) -> None:
-    for platform in (MAC, LINUX):
-        folder = plant(tmp_path, platform, None, is_old=True)
-        (folder / launcher_name("1.04", platform)).write_bytes(b"#!/bin/sh\n")
-        assert (check(folder).faults == ()) == (platform is MAC)
 
 
 def test_a_file_listed_twice_is_a_fault(windows: Path) -> None:

@@ -1,10 +1,8 @@
-"""The launcher's configuration file."""
-
-from pathlib import Path
+"""The launcher's configuration."""
 
 import pytest
-from pymw_packager.errors import FormatError, StorageError
-from pymw_packager.launcher_config import LauncherConfig, PayloadEntry, read
+from pymw_packager.errors import FormatError
+from pymw_packager.launcher_config import LauncherConfig, PayloadEntry, parse
 
 SMALL = LauncherConfig(worker="pymw_worker_3f2a.zip", python_min="2.5")
 FULL = LauncherConfig(
@@ -25,10 +23,8 @@ FULL = LauncherConfig(
 
 
 @pytest.mark.parametrize("config", [SMALL, FULL], ids=["small", "full"])
-def test_what_is_written_is_read_back(config: LauncherConfig, tmp_path: Path) -> None:
-    path = tmp_path / "a.conf"
-    path.write_text(config.text())
-    assert read(path) == config
+def test_what_is_written_is_read_back(config: LauncherConfig) -> None:
+    assert parse(config.text(), "its name") == config
 
 
 def test_the_file_is_as_the_launcher_wants_it() -> None:
@@ -48,10 +44,8 @@ def test_the_file_is_as_the_launcher_wants_it() -> None:
     ]
 
 
-def test_comments_and_empty_lines_say_nothing(tmp_path: Path) -> None:
-    path = tmp_path / "a.conf"
-    path.write_text("# by hand\n\n" + SMALL.text() + "\n# the end\n")
-    assert read(path) == SMALL
+def test_comments_and_empty_lines_say_nothing() -> None:
+    assert parse("# by hand\n\n" + SMALL.text() + "\n# the end\n", "its name") == SMALL
 
 
 @pytest.mark.parametrize(
@@ -72,22 +66,8 @@ def test_comments_and_empty_lines_say_nothing(tmp_path: Path) -> None:
         ("zlib,ctypes", "zlib,,ctypes", "modules that makes no sense"),
     ],
 )
-def test_a_wrong_file_is_refused_in_one_sentence(old: str, new: str, message: str, tmp_path: Path) -> None:
-    path = tmp_path / "a.conf"
+def test_a_wrong_file_is_refused_in_one_sentence(old: str, new: str, message: str) -> None:
     assert old in FULL.text()
-    path.write_text(FULL.text().replace(old, new, 1))
     with pytest.raises(FormatError, match=message) as caught:
-        read(path)
-    assert "a.conf" in str(caught.value)
-
-
-def test_bytes_that_are_no_text_are_refused(tmp_path: Path) -> None:
-    path = tmp_path / "a.conf"
-    path.write_bytes(b"format = 1\nworker = \xff\n")
-    with pytest.raises(FormatError, match=r"a.conf is not UTF-8 text: line 2 has .*; save it as UTF-8"):
-        read(path)
-
-
-def test_a_missing_file_is_named(tmp_path: Path) -> None:
-    with pytest.raises(StorageError, match=r"a.conf cannot be read: No such file"):
-        read(tmp_path / "a.conf")
+        parse(FULL.text().replace(old, new, 1), "its name")
+    assert "its name" in str(caught.value)

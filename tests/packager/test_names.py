@@ -2,7 +2,7 @@
 
 import pytest
 from pymw_packager.errors import UsageError
-from pymw_packager.names import config_name, content_name, hash_in, launcher_name, normal_version, version_num
+from pymw_packager.names import content_name, hash_in, launcher_name, normal_version, version_num
 from pymw_platforms import load
 
 
@@ -30,15 +30,9 @@ def test_a_version_that_boinc_would_skip_is_refused_with_an_example(given: str) 
         normal_version(given)
 
 
-def test_launcher_and_configuration_carry_version_and_platform() -> None:
-    launcher = launcher_name("1.04", load("windows_intelx86"))
-    assert launcher == "pymw_1.04_windows_intelx86.exe"
-    assert config_name(launcher) == "pymw_1.04_windows_intelx86.conf"
-    launcher = launcher_name("1.04", load("i686-pc-linux-gnu"))
-    assert (launcher, config_name(launcher)) == (
-        "pymw_1.04_i686-pc-linux-gnu",
-        "pymw_1.04_i686-pc-linux-gnu.conf",
-    )
+def test_a_launcher_carries_version_and_platform() -> None:
+    assert launcher_name("1.04", load("windows_intelx86")) == "pymw_1.04_windows_intelx86.exe"
+    assert launcher_name("1.04", load("i686-pc-linux-gnu")) == "pymw_1.04_i686-pc-linux-gnu"
 
 
 def test_a_content_name_gives_its_hash_back() -> None:

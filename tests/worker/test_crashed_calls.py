@@ -39,6 +39,7 @@ def test_each_crash_is_recorded_and_the_other_calls_are_made(jobs) -> None:
     assert [value and value[0] for value in values] == [None, 1, None, None, 1, None]
     kinds = {number: failure[0] for number, failure in failures.items()}
     assert kinds == {0: calls.CRASHED, 2: "ZeroDivisionError", 3: calls.CRASHED, 5: calls.CRASHED}
+    assert failures[0][1] == "", "it was not killed"
     assert values[1][1] != values[4][1], "a crash does not repeat the calls before an earlier one"
     assert "in call 1 of this job:\nthe task's process was killed by signal 11" in job.log().traceback
 

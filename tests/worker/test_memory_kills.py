@@ -185,7 +185,7 @@ def test_the_group_of_a_run_goes_on_without_a_call_that_is_always_killed(jobs: J
     job = group(jobs, [0, 1, 2], survives=True)
     assert run(job, tmp_path, ROOM) == 0
     values, failures = job.value()
-    assert values == [None, 1, 2] and failures[0][0] == calls.CRASHED
+    assert values == [None, 1, 2] and failures[0][:2] == (calls.CRASHED, "killed")
     assert (job.task_slot / "made").read_text() == "00012"
 
 

@@ -229,6 +229,7 @@ def test_a_checkpoint_that_the_server_brings_is_not_loaded(jobs: Jobs, elapsed: 
     container.write(str(job.slot / "pymw_checkpoint"), "checkpoint", {}, {"state": pickle.dumps(Evil(), 2)})
     digests = [container.read(str(job.path(f"pymw_{kind}")), kind).digest for kind in ("bundle", "arguments")]
     state = f"job: {'-'.join(digests)}\ncpu: 1.0\nelapsed: 1.0\nstarts: 1\nkills: 0\nstarted: 1.0\n"
+    state += "inner: 0\nreported: 0\nmemory: 0\nchecked: 0\nsecret: \nfolder: \nkept: \n"
     (job.slot / "pymw_state").write_text(state)
     assert job.run(*TRUST, *TASK) == 0
     assert not (job.task_slot / "ran").exists()

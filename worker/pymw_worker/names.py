@@ -103,7 +103,7 @@ PERMISSION_VARIABLE = "PYMW_SHARED_DISK"
 # The file that a join script has in its client's directory if it runs in a batch job.
 BATCH_JOB = "job"
 
-# Code that travels in bundles asks whether this worker gives killed jobs back. Older ones may postpone them.
+# The copies of wrappers/command.py in stored bundles read this. Without it, a kill for memory fails the call.
 GIVES_KILLS_BACK = True
 
 # Environment variable of the worker: its process id, if the launcher has made it the reaper of orphans.

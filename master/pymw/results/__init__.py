@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import io
 import pickle
-import re
 import threading
 from collections.abc import Callable, Iterable, Sequence
 from functools import cached_property
@@ -25,8 +24,6 @@ Reader = Callable[[bytes], Any]
 raised.substitute = errors.TaskError  # type: ignore[assignment]
 _cause, _context = (BaseException.__dict__[name] for name in ("__cause__", "__context__"))
 _PYTHON_2 = b"\x80\x02"  # protocol 2, its newest: one type for text and bytes
-# What older workers say of a result that is too large; newer ones state it as the type.
-_TOO_LARGE = re.compile(r"the result has \d+ bytes; at most \d+ are allowed")
 
 # Statuses of endings without value or exception: the error class, and what the user can do.
 _FAILURES: dict[str, tuple[type[errors.TaskError], str]] = {
@@ -171,9 +168,7 @@ def failure(end: Ending) -> errors.TaskError:
         kind, remedy = _UNLOADABLE.get(end.type, (errors.LoadError, ""))
     else:
         kind, remedy = _FAILURES.get(end.status, (errors.TaskError, ""))
-    if end.status == ending.UNRETURNABLE and (
-        end.type == outcome.TOO_LARGE or _TOO_LARGE.fullmatch(end.message)
-    ):
+    if end.is_too_large:
         remedy = "allow more by the option max_result (max_nbytes of set_boinc_args), or return less"
     if end.type == outcome.TOO_MUCH_DISK:
         kind = errors.TaskError if end.status == ending.UNRETURNABLE else kind

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from typing import Any, NamedTuple
 
 from pymw_worker.errors import Unloadable
-from pymw_worker.formats import parts
+from pymw_worker.formats import outcome, parts
 from pymw_worker.wrappers.calls import CRASHED, LACKING, UNRETURNABLE
 
 from pymw import results
@@ -82,7 +82,8 @@ def of_failure(failure: Sequence[Any], traceback: str) -> CallRecord:
     """Return the record of a call without a value."""
     kind, message = str(failure[0]), str(failure[1])
     if kind == CRASHED:
-        return CallRecord(ending.DIED, message=traceback.strip() or "the task's process died")
+        how = outcome.KILLED if message == outcome.KILLED else ""
+        return CallRecord(ending.DIED, type=how, message=traceback.strip() or "the task's process died")
     if kind == UNRETURNABLE:
         return CallRecord(ending.UNRETURNABLE, message=message)
     if kind == LACKING:

@@ -105,6 +105,18 @@ class Ending:
         return self.facts.get(FACT) or earlier_messages.details_of(self.message or "")
 
     @property
+    def is_killed(self) -> bool:
+        """Whether one of a job's several calls has died by SIGKILL."""
+        return self.status == DIED and (self.type == outcome.KILLED or earlier_messages.is_kill(self.message))
+
+    @property
+    def is_too_large(self) -> bool:
+        """Whether its result was larger than allowed."""
+        if self.status != UNRETURNABLE:
+            return False
+        return self.type == outcome.TOO_LARGE or earlier_messages.is_too_large(self.message)
+
+    @property
     def is_function_unloadable(self) -> bool:
         """Whether the function itself could not be loaded, so that other arguments would not help."""
         return self.status == UNLOADABLE and FUNCTION in self.details.split()

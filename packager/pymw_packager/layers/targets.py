@@ -56,11 +56,11 @@ def of_this_computer() -> list[Target]:
 @lru_cache(maxsize=100)
 def read(platform: str, launcher: Path, *others: Path) -> Target:
     """Describe an app version by its files; a damaged one offers nothing."""
-    from pymw_packager import launcher_config, names  # noqa: PLC0415  slow to import
+    from pymw_packager import launcher_config  # noqa: PLC0415  slow to import
 
     files = {file.name: file for file in others}
     try:
-        config = launcher_config.of_launcher(launcher, files.get(names.config_name(launcher.name), launcher))
+        config = launcher_config.of_launcher(launcher)
         entry, download = config.payload, _download([launcher, *others])
         if entry is None or entry.version is None:
             return Target(platform, takes_layers=True, download=download)

@@ -17,7 +17,7 @@ from pymw_packager.check import Verdict, check
 from pymw_packager.files import error_context
 from pymw_packager.interpreters.trying import BuiltIn
 from pymw_packager.launcher_config import Prefer
-from pymw_packager.names import VERSION_XML, config_name, platform_of
+from pymw_packager.names import VERSION_XML, platform_of
 from pymw_packager.progress import Progress
 from pymw_packager.temporary_folder import work_folder
 from pymw_packager.try_out import contents, qemu, task
@@ -133,9 +133,6 @@ def _runs(launcher: Path, run_task: Callable[[BuiltIn], TaskRun], packages: Buil
 
 def _configure(launcher: Path, text: bytes) -> None:
     with error_context(launcher, "written"):
-        if in_launcher.read(launcher) is None:  # an early release has built it
-            launcher.with_name(config_name(launcher.name)).write_bytes(text)
-            return
         program = in_launcher.sealed(launcher.read_bytes(), text)
         launcher.unlink()  # macOS remembers the signature of a file that has run
         launcher.write_bytes(program)

@@ -32,7 +32,6 @@ from pymw.tasks.options import Options
 from pymw_worker.formats import bundle
 from pymw_worker.pickling import values
 from pymw_worker.stay import messages
-from pymw_worker.supervisor import process
 from pymw_worker.task_process import function
 from pymw_worker.task_process.loading import Loader
 from pymw_worker.wrappers import calls
@@ -637,7 +636,7 @@ def test_a_recorded_crash_counts_at_once_only_in_an_earlier_programs_job_and_a_k
     tmp_path, is_away, signal, fails, monkeypatch
 ):
     def marker(self) -> None:
-        self._memory, self.crashes = None, {2: process.describe(-signal)} if not crashed else {}
+        self._memory, self.crashes = None, {2: ("has died", signal == 9)} if not crashed else {}
         crashed.append(True)
 
     crashed: list[bool] = []

@@ -19,7 +19,7 @@ STATED_WITHIN = 400  # characters at the end of stderr
 
 # A worker that gives a job back after a kill names its kind in stderr, after these words. The task was killed
 # although the computer has room; while it has none; or after it had used most of a batch job's memory. The
-# rest of the report is that of a busy computer, so that servers of earlier releases try again, too.
+# rest of the report is that of a busy computer, so that the job is tried again.
 KILLED = "pymw killed: "
 WITH_ROOM, IN_SHORTAGE, IN_BATCH_JOB = "room", "shortage", "batch"
 KILLS = (WITH_ROOM, IN_SHORTAGE, IN_BATCH_JOB)

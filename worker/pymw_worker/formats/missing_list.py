@@ -21,6 +21,7 @@ FOUND_PACKAGE, FOUND_PROGRAM = "found-package", "found-program"
 TRIED_MODULE = "tried-module"  # a MODULE that an installed library has looked for while it was imported
 FOUND_MEMORY = "found-memory"  # the task has opened shared memory that it has not created
 UNLOADED = "unloaded-program"  # it has ended with the exit status of a loader that lacks a library
+UNSTARTED = "unstarted"  # with the name "command": the program of a pymw.command has not started
 LIBRARY = "library"  # a shared library that the loader has named in a program's captured output
 # On a shared disk, the task has used the batch job's, and the program has another one.
 OTHER_PROGRAM, OTHER_VARIABLE = "other-program", "other-variable"
@@ -39,7 +40,7 @@ _NAMES = {
 }
 _NAMES.update({FOUND_PACKAGE: _NAMES[PACKAGE], FOUND_PROGRAM: _NAMES[PROGRAM], GROUP: _NAMES[PACKAGE]})
 _NAMES.update({TRIED_MODULE: _NAMES[MODULE], FOUND_MEMORY: _NAMES[MODULE]})
-_NAMES.update({UNLOADED: _NAMES[PROGRAM], LIBRARY: _NAMES[PROGRAM]})
+_NAMES.update({UNLOADED: _NAMES[PROGRAM], UNSTARTED: _NAMES[PROGRAM], LIBRARY: _NAMES[PROGRAM]})
 _NAMES.update({OTHER_PROGRAM: _NAMES[PROGRAM], OTHER_VARIABLE: _NAMES[PROGRAM]})
 # The words of the loaders of glibc, musl and macOS; and glibc's for a library that is too old.
 _OF_LOADER = (

@@ -28,6 +28,9 @@ TOO_LATE = "time"  # the task ran longer than allowed
 TOO_MUCH_DISK = "disk"  # the task wrote more than allowed, and the disk ran out
 BAD_FILES = "files"  # output files too large, unreadable, or with names that some computers cannot have
 
+# The type of DIED for one of a job's several calls that has got SIGKILL, perhaps for lack of memory.
+KILLED = "killed"
+
 MAX_MESSAGE = 10000  # characters
 
 _ADDRESS = re.compile(" at 0x[0-9a-fA-F]+")

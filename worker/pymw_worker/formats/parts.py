@@ -48,8 +48,8 @@ class Part(object):
     Attributes:
         first: the position of its first call in the job, from 0.
         records: a Record for each call.
-        log: the Log, with the times, traceback and output of each call. That of an older worker has what the
-            process has printed since its last part.
+        log: the Log, with the times, traceback and output of each call. If the calls have no records, it has
+            what the process has printed since its last part.
     """
 
     def __init__(self, first, records, log):

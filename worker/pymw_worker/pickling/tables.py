@@ -123,7 +123,7 @@ def _metadata(value):
 
 
 def _rest(table):
-    """Return a table's attrs, and its flag only if it is set, so that older workers write the same bytes."""
+    """Return a table's attrs, and its flag only if it is set, so that stored runs keep their keys."""
     unique = not getattr(getattr(table, "flags", None), "allows_duplicate_labels", True)
     return (dict(getattr(table, "attrs", {})),) + ((True,) if unique else ())
 
@@ -420,7 +420,7 @@ def index(data, name, frequency):
 def _with_frequency(made, frequency):
     if hasattr(frequency, "freqstr"):
         made.freq = frequency
-    elif frequency is not None and not _is_custom(frequency):  # older workers name those, too: better none
+    elif frequency is not None and not _is_custom(frequency):  # stored values may name those: better none
         try:
             _by_frequency(lambda name: setattr(made, "freq", name), frequency, _OFFSETS)
         except (ValueError, AttributeError):  # versions of pandas name them differently; of periods it is set

@@ -13,7 +13,7 @@ from pymw_worker.supervisor.keeper import Keeper
 def keeper_of(slot, invitation, client):
     """Return the Keeper for the job's own task and its guests.
 
-    It has a share of the job's limits until the project names allowances, which older projects never do.
+    It has a share of the job's limits until the project names allowances.
     """
     text = init_data.decode(invitation.init_data)
     job = init_data.InitData(text)

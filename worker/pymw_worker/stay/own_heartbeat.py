@@ -9,7 +9,7 @@ from pymw_worker.stay.pacing import Pacer
 from pymw_worker.stay.part_sender import PartSender
 
 RETRY_PERIOD = 5.0  # seconds; the project waits for ten before it takes a job for unstarted
-_UNWANTED_PERIOD = 300.0  # seconds, if the project has too many connections, or is too old for heartbeats
+_UNWANTED_PERIOD = 300.0  # seconds, if the project has too many connections
 CROWDED_PERIOD = 10.0  # the same, if the job delivers in parts
 
 

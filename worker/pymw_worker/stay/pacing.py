@@ -1,7 +1,7 @@
 """Decides which heartbeats of a running job are sent.
 
 BOINC does not count their bytes, so they must be few. The worker prepares one every two seconds, but sends it
-only if it has news, or if the pause that the project has allowed is over. An older project allows none.
+only if it has news, or if the pause that the project has allowed is over.
 """
 
 from pymw_worker.stay import messages

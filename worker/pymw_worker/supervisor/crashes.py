@@ -6,6 +6,8 @@ file names.CALL_NUMBER (wrappers/calls.py has the other side):
 
     "       17   +"     by the task: call 17 is running, and the job should go on if it crashes
     "crashed\\n17 WHY"   by the supervisor, for the next process: a line for each call that it must leave out
+
+The numbers of the calls that were killed follow "crashed", because stored bundles skip the first line.
 """
 
 from pymw_worker import names
@@ -15,7 +17,7 @@ from pymw_worker.system import durable
 from pymw_worker.text import to_bytes
 
 _GOES_ON = to_bytes("+")
-_HEAD = "crashed\n"
+_HEAD = "crashed"
 
 
 class Crashes(object):
@@ -27,6 +29,7 @@ class Crashes(object):
     def __init__(self, workspace):
         self._workspace = workspace
         self._descriptions = {}  # by the call's number
+        self._killed = []  # numbers of calls
 
     def may_go_on(self):
         """Return whether the job may go on without the call in which its process has died."""
@@ -40,12 +43,16 @@ class Crashes(object):
         # An unfit computer says nothing about the call, so the project should try another one.
         if status in process.UNFIT or not self.may_go_on():
             return False
-        self._descriptions[deliver.running_call(self._workspace)] = process.describe(status)
+        call = deliver.running_call(self._workspace)
+        self._descriptions[call] = process.describe(status)
+        if status == process.KILLED:
+            self._killed.append(call)
         remove(self._workspace.path(names.OUTCOME))
         return True
 
     def announce(self):
         """Tell the next process which calls have crashed. Raises EnvironmentError."""
         if self._descriptions:
-            lines = ["%d %s\n" % crash for crash in sorted(self._descriptions.items())]
-            durable.write_bytes(self._workspace.path(names.CALL_NUMBER), to_bytes(_HEAD + "".join(lines)))
+            lines = [" ".join([_HEAD] + [str(call) for call in self._killed]) + "\n"]
+            lines += ["%d %s\n" % crash for crash in sorted(self._descriptions.items())]
+            durable.write_bytes(self._workspace.path(names.CALL_NUMBER), to_bytes("".join(lines)))

@@ -56,8 +56,7 @@ _BESIDE_CHECKPOINT = re.compile("([a-z2-7]{8}|%s)\\.(s[0-9][0-9]|jnl)\\Z" % name
 _NO_FILE, _LINK_TO_FOLDER = -1, 0x410
 _MISSING = (errno.ENOENT, errno.ENOTDIR, errno.ELOOP)
 
-_NUMBERS = ("cpu", "elapsed", "starts", "kills", "started")
-_NEWER = ("inner", "reported", "memory", "checked")  # missing in the state of an older worker
+_NUMBERS = ("cpu", "elapsed", "starts", "kills", "started", "inner", "reported", "memory", "checked")
 
 
 class JobState(object):
@@ -99,7 +98,7 @@ class JobState(object):
         """Write it durably; with a secret as a note of `seals`. Raises EnvironmentError."""
         lines = ["job: %s\n" % self.job, "secret: %s\n" % self.secret, "kept: %s\n" % self.kept]
         lines.append("folder: %s\n" % self.folder_stem)
-        lines += ["%s: %r\n" % (name, getattr(self, name)) for name in _NUMBERS + _NEWER]
+        lines += ["%s: %r\n" % (name, getattr(self, name)) for name in _NUMBERS]
         if self.secret:
             system_seals().write(path, "".join(lines))
         else:
@@ -131,13 +130,12 @@ def read_state(path, job, sealed=False):
         facts = dict([line.split(": ", 1) for line in text.splitlines()])
         if facts["job"] != job:
             return state
-        for name in _NUMBERS + _NEWER:
-            if name in facts or name in _NUMBERS:
-                setattr(state, name, type(getattr(state, name))(facts[name]))
+        for name in _NUMBERS:
+            setattr(state, name, type(getattr(state, name))(facts[name]))
         if sealed:
             state.secret = str(facts["secret"])
-            state.folder_stem = str(facts.get("folder", state.secret))  # an older worker has only one name
-        state.kept = _kept_name(facts.get("kept", ""))
+            state.folder_stem = str(facts["folder"])
+        state.kept = _kept_name(facts["kept"])
     except (KeyError, ValueError):
         return JobState(job, sealed)
     return state
@@ -150,7 +148,7 @@ def outbox_of(folder):
     except EnvironmentError:
         return folder
     facts = dict([line.partition(": ")[::2] for line in lines])
-    return os.path.join(folder, _kept_name(facts.get("kept", "")))
+    return os.path.join(folder, _kept_name(facts["kept"]))
 
 
 def _kept_name(name):

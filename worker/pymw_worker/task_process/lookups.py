@@ -86,6 +86,12 @@ def take_missing_module(earlier):
     return modules[-1]
 
 
+def note_unstarted_command():
+    """Note that the program of a pymw.command has not started."""
+    if _files:
+        _note(missing_list.UNSTARTED, "command")
+
+
 def _note(kind, name):
     if (kind, name) in _noted or len(_noted) >= _MAX_NOTED or not missing_list.is_valid(kind, name):
         return

@@ -12,6 +12,7 @@ import sys
 import time
 
 from pymw_worker import checkpoint, errors, names, text
+from pymw_worker.formats import outcome
 from pymw_worker.pickling import values
 from pymw_worker.task_api import progress_file, reports
 
@@ -65,7 +66,8 @@ class Calls(object):
         Returns:
             The values of the calls that were made, and the failures. A call that raised has the value None,
             and its number leads to the exception's type, its message, and its pickle in base64 or None.
-            One that has crashed has the type CRASHED, and the cause in the place of its traceback.
+            One that has crashed has the type CRASHED, and the cause in the place of its traceback. Its
+            message is outcome.KILLED or "".
             Outside of a slot, where no results are compared, the tracebacks and the seconds per call follow.
             If the project makes use of `in_parts`, the position of the first call that was made comes before
             the values, so that a reader which does not know of it refuses the result.
@@ -100,7 +102,7 @@ class Calls(object):
             if marks:
                 marks.begin()
             if number in marker.crashes:
-                ended.crash(marker.crashes[number])
+                ended.crash(*marker.crashes[number])
                 if marks:
                     marks.end(number - 1, ended.last_trace)
                 continue
@@ -139,7 +141,8 @@ class _CallMarker(object):
     supervisor/crashes.py describes its contents.
 
     Attributes:
-        crashes: How earlier processes of this job have died, by the number of their call.
+        crashes: How earlier processes of this job have died, by the number of their call: a description,
+            and whether it was a kill.
     """
 
     def __init__(self):
@@ -172,7 +175,7 @@ class _CallMarker(object):
             stream.close()
         for line in lines[1:]:
             number, description = line.split(" ", 1)
-            self.crashes[int(number)] = description
+            self.crashes[int(number)] = (description, number in lines[0].split())
 
     def set(self, number, goes_on=False):
         """Record the number of the call that begins, from 1, and whether the job goes on if it crashes."""
@@ -362,10 +365,11 @@ class _Ended(object):
             return True
         return self._crashes + 1 < min(MAX_CRASHES, len(self._calls) - self.first)
 
-    def crash(self, description):
+    def crash(self, description, is_kill):
         """Record that the next call has crashed an earlier process."""
         number = self._position()
-        self.failures[number] = (CRASHED, "", None)  # the description differs between systems
+        # The description differs between systems, so it is not part of the result.
+        self.failures[number] = (CRASHED, is_kill and outcome.KILLED or "", None)
         self._traces[number] = self.last_trace = "the task's process %s\n" % description
         self.values.append(None)
         self._crashes += 1

@@ -17,6 +17,7 @@ from pymw_worker import errors, names, text
 FIELD = re.compile("\\{\\{([A-Za-z_]\\w*|[0-9]*)\\}\\}|\\{([A-Za-z_]\\w*|[0-9]*)(:[^{}\\s]*)?\\}")
 EXACT = "exact"  # in the place of is_text: output is text if it is UTF-8, and otherwise bytes
 _SIGKILL, _SIGTERM = 9, 15
+_NOT_STARTED = (126, 127)  # a shell's statuses for a command that it cannot run, or cannot find
 _KERNEL_COUNTS = "/proc/vmstat"
 # In arithmetic, bash runs the command in a value such as a[$(ls)], even if it comes from a variable.
 _ARITHMETIC = re.compile(r"\(\(|\[\[|\$\[|\$\{\w+[:\[]|\]=|\b(let|declare|typeset|local|read|unset)\b|\s-v\s")
@@ -77,7 +78,7 @@ class Command(object):
                 os.makedirs(name)
         for name in self.runnable:
             mode = os.stat(name).st_mode
-            if not mode & stat.S_IXUSR:  # the master runs on Windows, or this worker is older
+            if not mode & stat.S_IXUSR:  # the master runs on Windows
                 if os.path.islink(name) and names.SLOT_VARIABLE in os.environ:  # to a read-only download
                     _copy_link(name)
                 os.chmod(name, mode | stat.S_IXUSR)
@@ -108,6 +109,7 @@ class Command(object):
             elif self.is_text:
                 outputs = [_decode(output) for output in outputs]
             return self._result(status, *outputs)
+        _note_unstarted()
         # Another computer may have it.
         raise errors.ModuleMissing(
             "the program %s cannot be started on this computer (%s): %s"
@@ -176,11 +178,19 @@ class Command(object):
     def _result(self, status, stdout, stderr):
         if status == 0:
             return getattr(types, "SimpleNamespace")(returncode=status, stdout=stdout, stderr=stderr)  # noqa: B009
+        if status in _NOT_STARTED:
+            _note_unstarted()
         how = "was killed by signal %d" % -status if status < 0 else "has ended with exit status %d" % status
         last_output = _decode(stderr).strip()[-_SHOWN:]
         failed = _error_class()("%s %s%s" % (self.__name__, how, last_output and ": " + last_output))
         failed.returncode, failed.stdout, failed.stderr = status, stdout, stderr
         raise failed
+
+
+def _note_unstarted():
+    lookups = sys.modules.get("pymw_worker.task_process.lookups")  # only workers import it
+    if lookups is not None:
+        lookups.note_unstarted_command()
 
 
 def _has_lacked_memory(status, earlier_kills):
@@ -196,7 +206,7 @@ def _has_lacked_memory(status, earlier_kills):
     slot = _client_s_slot()
     if not slot or status not in (-_SIGKILL, -_SIGTERM):
         return False
-    if hasattr(names, "SHORTAGE") and os.path.isdir(os.path.join(slot, names.SHORTAGE)):
+    if os.path.isdir(os.path.join(slot, names.SHORTAGE)):
         return True
     return status == -_SIGKILL and _kernel_s_kills() > earlier_kills
 
@@ -204,7 +214,7 @@ def _has_lacked_memory(status, earlier_kills):
 def _client_s_slot():
     """Return the task's slot if its worker gives killed jobs back to a project; otherwise None."""
     slot = os.environ.get(names.SLOT_VARIABLE)
-    if slot and os.name == "posix" and getattr(names, "GIVES_KILLS_BACK", False):
+    if slot and os.name == "posix":
         return slot if os.path.exists(os.path.join(slot, "init_data.xml")) else None
     return None
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import re
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from pathlib import Path
 from types import ModuleType
@@ -12,6 +11,7 @@ from pymw_packager.layers.wanted import Reported
 from pymw_packager.sizes import size
 
 from pymw import terminal
+from pymw.dispatching.repairs import reports
 from pymw.dispatching.repairs.additions import Refusal
 from pymw.dispatching.repairs.causes import Causes
 from pymw.interfaces.base import Task
@@ -20,8 +20,6 @@ from pymw.tasks import shared_disk
 from pymw.tasks.ending import Ending
 
 _MAX_NAMES = 20
-# The words of pymw_worker.wrappers.command, without a shell and with one.
-_UNSTARTED = re.compile(r"cannot be started on this computer|has ended with exit status 12[67]\b")
 
 
 def of_failure(
@@ -43,8 +41,7 @@ def of_unstarted_command(task: Task, end: Ending) -> str:
     """
     if task.done() or task.options.shared_disk or not isinstance(task.work.function, Command):
         return ""
-    is_unstarted = _UNSTARTED.search(end.message) or _UNSTARTED.search(end.traceback)
-    return _other_way(task, end).lstrip() if is_unstarted else ""
+    return _other_way(task, end).lstrip() if reports.has_unstarted_command(end) else ""
 
 
 def of_success(task: Task, end: Ending, modules: list[str], packages: list[str], programs: list[str]) -> str:

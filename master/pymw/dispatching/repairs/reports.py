@@ -24,7 +24,7 @@ _USUAL = re.compile(
 _SEARCHED = 20_000  # characters at the end of each text
 _WORD = re.compile(r"\w+(?:[.-]\w+)*", re.ASCII)
 _IN_STDERR = re.compile(rf"^{re.escape(missing_list.LINE)}(.*)", re.MULTILINE)
-# The worker cannot watch other programs, such as a shell or a second Python, and older workers watch nothing.
+# The worker cannot watch other programs, such as a shell or a second Python.
 _MESSAGES = (
     (missing_list.MODULE, re.compile(r"No module named '?(\w+(?:\.\w+)*)")),
     (missing_list.PROGRAM, re.compile(r": ([\w.+-]+): (?:command )?not found")),
@@ -44,13 +44,14 @@ def of(end: Ending) -> list[Lack]:
     if not (end.stderr or missing_list.FACT in end.facts or has_failed(end)):  # the quick way for most tasks
         return []
     text = _all_text(end)
-    entries = [end.facts.get(missing_list.FACT, ""), *_IN_STDERR.findall(text)]
+    entries = _entries(end, text)
     for kind, message in _MESSAGES:
         entries += [f"{kind}:{name}" for name in message.findall(text)]
     skipped_kinds = {
         *_kinds_found(end),
         missing_list.FOUND_MEMORY,
         missing_list.UNLOADED,
+        missing_list.UNSTARTED,
         missing_list.LIBRARY,
     }
     if has_failed(end):  # it gets only the plug-in that its error names, and not all of a group
@@ -62,6 +63,17 @@ def of(end: Ending) -> list[Lack]:
         if kind not in skipped_kinds:
             noted.append(Lack(missing_list.MODULE if kind == missing_list.TRIED_MODULE else kind, name))
     return [*dict.fromkeys(noted), *_possible_plug_ins(end)]
+
+
+def has_unstarted_command(end: Ending) -> bool:
+    """Return whether the program of a pymw.command has not started in an attempt."""
+    entries = missing_list.parse(" ".join(_entries(end, _all_text(end))))
+    return any(kind == missing_list.UNSTARTED for kind, _ in entries)
+
+
+def _entries(end: Ending, text: str) -> list[str]:
+    """Return the worker's lists: that of the log, and those in the stderr of failed jobs."""
+    return [end.facts.get(missing_list.FACT, ""), *_IN_STDERR.findall(text)]
 
 
 def found_by(end: Ending) -> list[Lack]:

@@ -232,7 +232,7 @@ class Group:
         made, last_call: The time.monotonic() at which its first and its latest call have arrived.
         speed: The computers' speed, relative to a typical one.
         in_parts: Whether its jobs may deliver their finished calls while they run.
-        runs_whole: Whether they don't, perhaps only because the app version is too old.
+        runs_whole: Whether they don't, perhaps only because their workers cannot stay.
     """
 
     def __init__(self, bundle: CodeBundle, options: Options, sizes: Sizes, in_parts: bool = False) -> None:

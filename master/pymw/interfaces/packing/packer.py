@@ -56,7 +56,6 @@ _MAX_PROCESSORS = 256  # the maximum that a computer can claim
 _MOST_COMPUTERS = 10_000  # that are remembered; each start of a join script is a new one
 _REMEMBERED = 100  # code bundles whose run times are kept
 _TASKS = 100_000  # the maximum number here: with more known tasks, they can be distributed better
-_KILLED = "killed by signal 9 "  # in the message of a call (pymw_worker/supervisor/process.py)
 _PIECES = 10  # jobs that replace a failed one
 _FILES_AT_ONCE = 64 << 20  # bytes of the files of jobs that are made together, and so are in memory
 _CANCELLED_EFFECTS = (
@@ -698,7 +697,7 @@ class Packer(Interface):
             return ends
         final = []
         for task, end in ends:
-            if end.status == ending.DIED and (not job.is_adopted or _KILLED in end.message):
+            if end.status == ending.DIED and (not job.is_adopted or end.is_killed):
                 log.info("a call has crashed, retrying it in a separate job: %s", end.message)
                 self._recalls.note_begun([task])
                 self._wait_again([task], job.group, most_calls=1)

@@ -210,5 +210,5 @@ def _must_be_killed(job: Job, ending: _Ending) -> bool:
     running = task.parts.calls
     if ending.last_call is None:
         ending.last_call = running
-    ignores_recall = running > ending.last_call  # as workers and projects before PyMW 1.9 do
+    ignores_recall = running > ending.last_call  # as a stored job of PyMW 1.8.0 or earlier does
     return ignores_recall or running not in job.calls

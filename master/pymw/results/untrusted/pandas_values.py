@@ -21,7 +21,7 @@ from pymw.results.untrusted.standard_types import Build, zones
 
 _OFFSET = re.compile(r"UTC[+-]\d\d:\d\d", re.ASCII)
 _FREQUENCY = re.compile(r"-?[A-Za-z0-9-]{1,20}", re.ASCII)
-_UNNAMED = re.compile(r"<[^<>]{1,100}>")  # older workers name any offset: "<DateOffset: years=1>"
+_UNNAMED = re.compile(r"<[^<>]{1,100}>")  # stored values may name any offset: "<DateOffset: years=1>"
 _UNITS = ("s", "ms", "us", "ns")
 # What names columns, and is in an index. pandas calls methods of what it finds there.
 _PLAIN = ATOMS | {

@@ -229,9 +229,8 @@ def pythons(layout: Layout, versions: Sequence[AppVersion], release: Release) ->
     """
     available = set[Pythons]()
     for version in _able(versions, release):
-        launcher = version.files[0].name
         try:
-            available.add(_pythons(layout.download(launcher), layout.download(names.config_name(launcher))))
+            available.add(_pythons(layout.download(version.files[0].name)))
         except PackagerError:
             return []
     return sorted(available)
@@ -293,12 +292,11 @@ def distrusting(layout: Layout, versions: Sequence[AppVersion], public: bytes) -
     """Return each platform's newest version that refuses this task key. Raises ProjectError."""
     affected = []
     for version in newest(versions):
-        launcher = version.files[0].name
         try:
-            config = launcher_config.of_launcher(
-                layout.download(launcher), layout.download(names.config_name(launcher))
-            )
+            config = launcher_config.of_launcher(layout.download(version.files[0].name))
         except PackagerError as error:
+            if version.release == UNNAMED:  # it gets no new jobs, whichever key signs them
+                continue
             raise ProjectError(str(error).rstrip(".")) from error
         trusted = set(config.trust) - {key for key in config.trust if task_keys.id_of(key) in config.revoked}
         if config.trust and public.hex() not in trusted:
@@ -315,9 +313,9 @@ def newest(versions: Sequence[AppVersion]) -> list[AppVersion]:
 
 
 @functools.lru_cache(maxsize=100)
-def _pythons(launcher: Path, beside: Path) -> Pythons:
+def _pythons(launcher: Path) -> Pythons:
     """Read a launcher's configuration, once: what clients download never changes under its name."""
-    return Pythons.of(launcher_config.of_launcher(launcher, beside))
+    return Pythons.of(launcher_config.of_launcher(launcher))
 
 
 def _copy(layout: Layout, source: Path) -> CopiedFile:

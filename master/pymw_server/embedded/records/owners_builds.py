@@ -81,7 +81,7 @@ def _difference(layout: Layout, version: AppVersion) -> str:
     if app_versions.outdated(layout, [version]):
         return _OUTDATED
     launcher, *others = (layout.download(file.name) for file in version.files)
-    config = launcher_config.of_launcher(launcher, layout.download(names.config_name(launcher.name)))
+    config = launcher_config.of_launcher(launcher)
     if set(config.valid_keys) - _own_keys(layout):
         return "trusts a key that the server's builds would not (--key)"
     if version.runtime:

@@ -104,7 +104,7 @@ def costs_of(layout: Layout, versions: Sequence[AppVersion]) -> Costs | None:
         gzipped = gzipped_files.sizes(layout, [version])
         downloads.append(sum(gzipped.get(file.name, file.nbytes) for file in version.files))
         try:
-            unpacked = _unpacked(layout.download(launcher), layout.download(names.config_name(launcher)))
+            unpacked = _unpacked(layout.download(launcher))
         except PackagerError:  # the file cannot be read now
             unpacked = 0
         disks.append(sum(file.nbytes for file in version.files) + unpacked)
@@ -112,9 +112,9 @@ def costs_of(layout: Layout, versions: Sequence[AppVersion]) -> Costs | None:
 
 
 @functools.lru_cache(maxsize=100)
-def _unpacked(launcher: Path, beside: Path) -> int:
+def _unpacked(launcher: Path) -> int:
     """Return the bytes of the Python that a launcher unpacks; 0 if it has none. Raises PackagerError."""
-    payload = launcher_config.of_launcher(launcher, beside).payload
+    payload = launcher_config.of_launcher(launcher).payload
     return payload.size if payload else 0
 
 

@@ -190,8 +190,6 @@ def _launcher_faults(subject: _Subject) -> Iterator[str]:
         executable = os.name == "nt" or path.stat().st_mode & 0o100
     if not executable:
         yield f"{path.name} has no execute permission."
-    if content.startswith(b"#!/bin/sh") and subject.platform.name == "i686-apple-darwin":
-        return  # built by a release whose launcher for it was a script
     if mismatch := machine_types.mismatch(machine_types.machines(path), subject.platform):
         yield f"{path.name} {mismatch}."
     if f"API_VERSION_{API_VERSION}".encode() not in content:

@@ -1,6 +1,5 @@
 """Runs steps, and records the outcome of each as a row for docs/contributors/reach.md."""
 
-import datetime
 import json
 import os
 import sys
@@ -11,7 +10,7 @@ from dataclasses import dataclass
 
 WORKS, FAILS, SKIPPED = "works", "fails", "skipped"
 TABLE = "systems"  # of tests/reach/page.py
-COLUMNS = ("system", "client", "tried", "result", "date")
+COLUMNS = ("system", "client", "tried", "result")
 
 
 class StepFailed(Exception):
@@ -56,7 +55,6 @@ class Report:
     def __init__(self, system: str, hide_keys: Callable[[str], str]) -> None:
         self._system = system
         self._hide_keys = hide_keys
-        self._date = datetime.date.today().isoformat()
         self.rows: list[Row] = []
         self.is_interrupted = False
 
@@ -99,7 +97,7 @@ class Report:
 
     def _cells(self, row: Row) -> dict[str, str]:
         result = ": ".join(filter(None, [row.result, row.finding]))
-        return dict(zip(COLUMNS, (self._system, row.client, row.tried, result, self._date), strict=True))
+        return dict(zip(COLUMNS, (self._system, row.client, row.tried, result), strict=True))
 
 
 def _run(step: Step, row: Row) -> None:

@@ -18,9 +18,9 @@ PAGE = Path(__file__).parents[2] / "docs/contributors/reach.md"
 INTRODUCTION = """\
 # Where tasks have run
 
-This page lists the systems on which PyMW's programs for volunteers have run, and the date of each run. A
-system that is not listed has not been tried. In particular, no task has run on a Mac, Windows was always
-Wine, and ARM processors were always emulated by QEMU. `make reach` repeats the runs and rewrites this page.
+This page lists the systems on which PyMW's programs for volunteers have run. A system that is not listed
+has not been tried. In particular, no task has run on a Mac, Windows was always Wine, and ARM processors were
+always emulated by QEMU. `make reach` repeats the runs and rewrites this page.
 
 The worker's own tests run under Python 2.6, 2.7 and 3.6 to 3.13. They also run under Python 2.5, except for
 the tests that need `multiprocessing`, which came with 2.6. Python 3.0 to 3.5 have not been tried.
@@ -94,17 +94,16 @@ was not tried.
 | two platforms check a task that needs packages | | 1.2.0 | 1.11.0 | 1.2.0 |
 | packages with `--cores`, messages and a restarted run | | 1.2.0 | 1.11.0 | 1.2.0 |
 | packages with `--gpu`, on a GPU that software simulates | | 1.2.0 | 1.11.0 | 1.2.0 |
-| an upgrade from PyMW 1.1.0 while tasks are unfinished | | 1.2.0 | 1.11.0 | 1.2.0 |
+| an upgrade while tasks are unfinished | | 1.2.0 | 1.11.0 | 1.2.0 |
 | by directory and URL: values, exceptions, a quorum, a task that always dies, cancelling | | | 1.11.0 | |
 | by directory and URL: a program is killed or leaves, and finds its jobs again | | | 1.11.0 | |
-| a new app version takes over from the old one; one of 1.5.0 still works | | | 1.11.0 | |
+| a new app version takes over from the old one | | | 1.11.0 | |
 | an upgrade keeps its packages; the code signing key is offline | | | 1.11.0 | |
 | the remedy for a transitioner that exits with "Duplicate entry" | | | 1.11.0 | |
 | old batches are deleted, and a crashing `db_purge` recovers; `--check` behind `mod_cgid` | | | 1.11.0 | |
 | agreement within a tolerance | | | 1.11.0 | |
 | the wasi runtime with a quorum | | | 1.11.0 | |
 | large data; turns between two programs with packages | | | 1.4.0 | |
-| an upgrade from PyMW 1.3.0 while tasks are unfinished | | | 1.4.0 | |
 | an upgrade repairs a scheduler that crashes on the variants of PyMW 1.1.0 | | | 1.2.0 | |
 
 Release 1.2.1 was written for PHP 7, and cannot send results by URL without the function
@@ -113,17 +112,17 @@ not tried.
 """
 # Each table: its heading, what it is about, and its columns.
 TABLES = {
-    "systems": ("The whole way on one computer", SYSTEMS, ("system", "client", "tried", "result", "date")),
-    "clients": ("BOINC's clients", CLIENTS, ("system", "client", "python", "result", "date")),
-    "machines": ("Whole computers", MACHINES, ("system", "kernel", "tried", "result", "date")),
+    "systems": ("The whole way on one computer", SYSTEMS, ("system", "client", "tried", "result")),
+    "clients": ("BOINC's clients", CLIENTS, ("system", "client", "python", "result")),
+    "machines": ("Whole computers", MACHINES, ("system", "kernel", "tried", "result")),
     "real": (
         "The Windows client, and Python 2.5",
         REAL,
-        ("system", "client", "python", "tried", "result", "date"),
+        ("system", "client", "python", "tried", "result"),
     ),
-    "payloads": ("Without a Python", PAYLOADS, ("system", "platform", "python", "result", "date")),
-    "packages": ("With packages", PACKAGES, ("platform", "versions", "run on", "result", "date")),
-    "fields": ("More packages", FIELDS, ("field", "packages", "imported", "result", "date")),
+    "payloads": ("Without a Python", PAYLOADS, ("system", "platform", "python", "result")),
+    "packages": ("With packages", PACKAGES, ("platform", "versions", "run on", "result")),
+    "fields": ("More packages", FIELDS, ("field", "packages", "imported", "result")),
 }
 
 

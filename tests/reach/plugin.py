@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import datetime
 from collections.abc import Callable
 from pathlib import Path
 
@@ -46,7 +45,7 @@ class Recorder:
         notes = [value for name, value in report.user_properties if name == REACHED]
         if report.when != "call" or report.outcome == "skipped" or not notes:
             return
-        row = {"result": "works", "date": datetime.date.today().isoformat()}
+        row = {"result": "works"}
         for columns in notes:
             assert isinstance(columns, dict)
             row |= columns

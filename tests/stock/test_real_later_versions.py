@@ -105,7 +105,7 @@ def test_signatures_of_another_key_are_not_published(
 
 
 def test_an_upgrade_keeps_the_python_and_its_packages(server: RealServer, tmp_path: Path) -> None:
-    """It begins with a release that did not record them. A program of today runs on each app version."""
+    """It begins with a release that did not record them."""
     options = "--python-version", PYTHON, "--lean", "--package", "six"
     server.install("--quorum", 1, *options, release=environment_of(WITHOUT_RECORDS, tmp_path))
     server.start_clients(1)
@@ -116,7 +116,6 @@ def test_an_upgrade_keeps_the_python_and_its_packages(server: RealServer, tmp_pa
             values = [future.result(LONG) for future in futures]
         assert values == [(PYTHON, "six", True), newest(server).parent.name]
 
-    check_a_task()
     (named,) = re.findall("looks like `(.+?)`", server.refusal("--upgrade"))
     assert re.fullmatch(r"--lean --package '?six==[\d.]+'?", named)
     server.setup("--upgrade", "--python-version", PYTHON, *shlex.split(named))

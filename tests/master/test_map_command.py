@@ -131,6 +131,26 @@ def test_a_table_gives_arguments_by_name(here: Path) -> None:
     assert (done.returncode, done.stdout) == (2, "") and "line 4 of t.csv is not UTF-8 text" in done.stderr
 
 
+@pytest.mark.parametrize("interface", ["multicore", "generic"])
+def test_any_name_and_any_letter_arrive_in_an_ascii_locale(here: Path, interface: str) -> None:
+    (here / "t.csv").write_text("learning-rate,β,file\n0.1,Łódź,é.txt\n", "utf-8")
+    (here / "é.txt").write_text("sent")
+    ascii_locale = {"LC_ALL": "C", "PYTHONUTF8": "0", "PYTHONCOERCECLOCALE": "0"}
+    words = ["map", "-i", interface, "--from", "t.csv", "--shell", "echo {learning-rate} {β}; cat {file}"]
+    done = subprocess.run(
+        [sys.executable, "-m", "pymw.cli.main", *words],
+        cwd=here,
+        capture_output=True,
+        text=True,
+        check=False,
+        timeout=60,
+        env=os.environ | ascii_locale,
+    )
+    (line,) = results(done)
+    assert line["stdout"] == "0.1 Łódź\nsent", line
+    assert line["arguments"] == {"learning-rate": "0.1", "β": "Łódź", "file": "é.txt"}
+
+
 @pytest.mark.parametrize(
     ("words", "message"),
     [

@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+import csv
+import io
+import re
 from pathlib import Path
 
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from pymw import ArgumentError
-from pymw.cli import map_arguments, table_file
+from pymw.cli import map_arguments, map_columns, table_file
+from pymw_worker.wrappers.command import Command
 
 ROWS = [{"temperature": "3.5", "name": "Müller, A."}, {"temperature": "1234.25", "name": "x"}]
 PLAIN = 'Temperature,n,Name\n3.5,1,"Müller, A."\n1234.25,2,x\n'
@@ -17,7 +21,7 @@ GERMAN = "Temperature;n;Name\r\n3,5;1;Müller, A.\r\n1.234,25;2;x\r\n"
 
 def read(path: Path, content: bytes, *wanted: str, **how: str) -> list[dict[str, str]]:
     path.write_bytes(content)
-    return table_file.read(path, wanted, **how).rows
+    return table_file.read(path, wanted, how.get("encoding", "")).rows(wanted, how.get("decimal", ""))
 
 
 @pytest.mark.parametrize(
@@ -36,6 +40,8 @@ def read(path: Path, content: bytes, *wanted: str, **how: str) -> list[dict[str,
         GERMAN.replace("1.234", "1 234").encode(),
         PLAIN.replace("1234", "1'234").encode(),
         PLAIN.replace("3.5", "\uff13.\uff15").encode(),
+        PLAIN.replace('A."', 'A."  ').encode(),
+        ("Name\n\ntemperature,20\n" + PLAIN).encode(),
         ("sep=;\r\n" + GERMAN).encode(),
         ("Versuch 7;;;;\r\n;;;;\r\n" + GERMAN.replace("\r\n", ";;\r\n") + ";;;;\r\n").encode(),
     ],
@@ -52,11 +58,24 @@ def test_only_numbers_change(tmp_path: Path) -> None:
     ]
 
 
-def test_a_column_with_text_among_decimal_commas_is_reported(tmp_path: Path) -> None:
-    (tmp_path / "t").write_text("a;b\n1,5;100 200\nn/a;300\n")
-    table = table_file.read(tmp_path / "t", ["a", "b"])
-    assert table.rows[0] == {"a": "1,5", "b": "100 200"}
-    assert "has n/a, so it counts as text: 1,5 stays as it is" in table.note
+@pytest.mark.parametrize(
+    ("text", "first"),
+    [("a;b\n1,5;0,5\n<2;1\n", "1,5"), ("a;b\n1.250;0,5\n<2;1\n", "1.250"), ('a,b\n"1,250",0.5', "1,250")],
+)
+def test_a_number_that_stays_as_text_is_reported(text: str, first: str, tmp_path: Path) -> None:
+    (tmp_path / "t").write_text(text)
+    table = table_file.read(tmp_path / "t", ["a"])
+    assert table.rows(["a"])[0] == {"a": first}
+    assert table.notes == [f"the column a of {tmp_path / 't'} counts as text, so {first} stays as it is"]
+
+
+@pytest.mark.parametrize(
+    "odd", ["\f", "\v", "\x1c", "\x85", "\u2028", "\u2029", '5" ', "b" * 200_000], ids=range(8)
+)
+@pytest.mark.parametrize("form", ["x\n{}\nz\n", "x;y\n{};1\nz;2\n"])
+def test_a_row_is_one_row_whatever_its_cells_hold(odd: str, form: str, tmp_path: Path) -> None:
+    cell = f"100{odd}200"
+    assert read(tmp_path / "t", form.format(cell).encode(), "x") == [{"x": cell}, {"x": "z"}]
 
 
 @pytest.mark.slow
@@ -72,12 +91,20 @@ def test_a_list_has_the_same_lines_however_it_arrives(parts: list[bytes], size: 
 @pytest.mark.parametrize(
     ("text", "message"),
     [
-        ('x,y\n1,"1,234"\n', "the column y .* has 1,234, which may be decimals or thousands: say --decimal"),
-        ("x;y\n1;2,5\n1;2.5\n", "the column y .* has 2,5, which may be"),
+        ('x,y\n1,"1,234"\n', r"line 2 .* say --decimal , for 1.234, or --decimal \. for 1,234"),
+        ("x;y\n1;2,5\n1;2.5\n", "line 2 .* has 2,5 in the column y.* --decimal"),
         ("x,y\n1,2\n3\n", "line 3 of .* has no y"),
         ("x,y\n1,2,3\n", "line 2 of .* has 3 cells, and its header in line 1 has 2"),
         ("x,z\n1,2\n", "has no column y; line 1 has x, z"),
-        ("x,y,Y\n1,2,3\n", "has 2 columns y, in line 1: rename one"),
+        ("x,y,z\n1,2,3\n,,4\n", "line 3 of .* has no x"),
+        ('x,y\n1,"a\n2,b\n3,c\n', "line 2 of .* has a quotation mark"),
+        ('x,y\n1,"a\n2,"b"\n3,c\n', "line 2 of .* has a quotation mark"),
+        ('x,y,z\n1,2,3\n4,5,"a', "line 3 of .* has a quotation mark"),
+        ('x\ty\n1\t"a" b\n', "line 2 of .* has a quotation mark"),
+        ('"title\nx,y\n1,2\n', "line 1 of .* has a quotation mark"),
+        ("x,y\n1,2\nx,y\n3,4\n", "line 3 of .* repeats the header"),
+        ("x,y\n", "has no rows"),
+        ("x,y,y\n1,2,3\n", "has 2 columns y, in line 1: rename one"),
         ("", "is empty"),
         ("x,y\näöü,\udcff\n", "line 2 of .* is not UTF-8 text: save it as UTF-8"),
         ("PK\x03\x04", "is a workbook: save the sheet as CSV"),
@@ -89,34 +116,112 @@ def test_ambiguous_tables_are_refused(text: str, message: str, tmp_path: Path) -
 
 
 @pytest.mark.parametrize(
-    ("text", "decimal", "first", "is_reported"),
+    ("text", "decimal", "expected"),
     [
-        ("x;y\n1;1.250\n2;12.500\n", "", "1.250", True),
-        ("x\ty\n1\t1.250\n2\t900\n", "", "1.250", True),
-        ("y\n1.250\n", "", "1.250", True),
-        ("x;y\n1;1.250\n", ".", "1.250", False),
-        ("x;y\n1;1.250\n", ",", "1250", False),
-        ("x;y\n0,5;1.250\n", "", "1250", False),
-        ("x;y\n0.5;1.250\n", "", "1.250", False),
-        ("x;y\n1;1.250\n2;0.125\n", "", "1.250", False),
-        ("x,y\n1,1.250\n", "", "1.250", False),
-        ("x;y\n1;1,250\n", "", "1.250", False),
-        ("x;y\n1;1250\n", "", "1250", False),
+        ("x;y\n1;1.250\n2;12.500\n", "", None),
+        ("x\ty\n1\t1.250\n2\t900\n", "", None),
+        ("y\n1.250\n", "", None),
+        ("x;y\n1;1,250\n", "", None),
+        ("x;y\n1;1.250.000\n", "", None),
+        ("x;y\n0.5;64,32\n", "", None),
+        ("x;y\n128,256,512;1.250\n", "", None),
+        ('x,y\n1,"64,32"\n', "", None),
+        ('y\n"64,32"\n', "", None),
+        ('x,y\n"0,5",1.250\n', "", None),
+        ("x;y\n1;1.250\n", ".", "1.250"),
+        ("x;y\n1;1.250\n", ",", "1250"),
+        ("x;y\n0,5;1.250\n1;n/a\n", "", "1250 n/a"),
+        ("x;y\n0.5;1.250\n", "", "1.250"),
+        ("x;y\n1;1.250\n2;0.125\n", "", "1.250 0.125"),
+        ("x;y\n1;3.100\n2;3.10\n", ",", "3.100 3.10"),
+        ("x;y\n1;64,32\n", ".", "64,32"),
+        ("x;y\n1;1,234.5\n", ",", "1,234.5"),
+        ("x;y\n0,5;192.168.100.200\n", "", "192.168.100.200"),
+        ("x;y\n0,5;1.250.000\n", "", "1250000"),
+        ("y\n1,5\n2\n", "", "1.5 2"),
+        ("x,y\n1,1.250\n", "", "1.250"),
+        ("x,y\n1,192.168.100.200\n", "", "192.168.100.200"),
+        ('x,y\n0.5,"64,32"\n.5,"128,256"\n', "", "64,32 128,256"),
+        ('x,y\n0.5,"128,256"\n', "", "128,256"),
+        ('x,y\n1,"128,256,512"\n', "", "128,256,512"),
+        ('x,y\n1,"128,256"\n', ".", "128,256"),
+        ('x,y\n1,"1,234"\n', ",", "1.234"),
+        ('x,y\n1,"1,234.5"\n2,"2,000"\n', "", "1234.5 2000"),
     ],
 )
-def test_points_that_may_mark_thousands_are_reported(
-    text: str, decimal: str, first: str, is_reported: bool, tmp_path: Path
+def test_cells_change_only_by_the_table_s_convention(
+    text: str, decimal: str, expected: str | None, tmp_path: Path
 ) -> None:
-    (tmp_path / "t").write_text(text)
-    table = table_file.read(tmp_path / "t", ["y"], decimal=decimal)
-    assert table.rows[0] == {"y": first}
-    assert ("say --decimal , if it means 1250" in table.note) if is_reported else not table.note
+    if expected is None:
+        with pytest.raises(ArgumentError, match=r"line 2 .* --decimal"):
+            read(tmp_path / "t", text.encode(), "y")
+    else:
+        rows = read(tmp_path / "t", text.encode(), "y", decimal=decimal)
+        assert [row["y"] for row in rows] == expected.split()
 
 
-def test_the_user_can_say_what_a_comma_means(tmp_path: Path) -> None:
-    content = b'x,y\n1,"1,234"\n'
-    assert read(tmp_path / "t", content, "y", decimal=",") == [{"y": "1.234"}]
-    assert read(tmp_path / "t", content, "y", decimal=".") == [{"y": "1234"}]
+@pytest.mark.moderate
+@settings(max_examples=100, deadline=None, derandomize=True)
+@given(
+    rows=st.lists(st.tuples(*[st.text('10.,;|"\n\f\u2028 a', max_size=7).map(str.strip)] * 2), min_size=1),
+    delimiter=st.sampled_from(",;\t|"),
+)
+def test_what_the_csv_module_writes_keeps_its_rows(rows, delimiter, tmp_path_factory) -> None:
+    rows = [(first or "0", second or "0") for first, second in rows]
+    stream = io.StringIO()
+    csv.writer(stream, delimiter=delimiter).writerows([("x", "y"), *rows])
+    found = read(tmp_path_factory.getbasetemp() / "any", stream.getvalue().encode(), "x", "y", decimal=".")
+    assert len(found) == len(rows)
+    for row, cells in zip(found, rows, strict=True):
+        for cell, written in zip(row.values(), cells, strict=True):
+            assert cell in (written, re.sub("[, ]", "", written))
+
+
+HEADER = "learning-rate,batch size,β,./overall/max_time,T,t,2020,#,time:min,n,Mass (kg)\n"
+
+
+def command_line(tmp_path: Path, *words: str, shell: bool = False) -> list[str]:
+    (tmp_path / "t").write_text(HEADER + "1,2,3,4,5,6,7,8,9,10,11\n", "utf-8")
+    columns = map_columns.read(tmp_path / "t", "", words, shell)
+    (row,) = columns.table.rows(columns.fields)
+    arguments = {columns.fields[name]: cell for name, cell in row.items()}
+    return list(Command(columns.words, shell=shell).line((), arguments))
+
+
+@pytest.mark.parametrize(
+    ("word", "expected"),
+    [
+        ("{learning-rate} {batch size} {β} {./overall/max_time}", "1 2 3 4"),
+        ("{learning_rate} {Learning-Rate:.1f} {batch-size}", "1 1.0 2"),
+        ("{T} {t} {2020} {#} {time:min} {time:min:.1f} {mass (kg)} {mass_kg}", "5 6 7 8 9 9.0 11 11"),
+        (
+            "{{learning-rate}} {{n}} {{learning-rat}} {{a-b}} {n}",
+            "{learning-rate} {n} {learning-rat} {{a-b}} 10",
+        ),
+        ('{n++} {$n} { n } {print $1} {"n": {n}} {1..3}', '{n++} {$n} { n } {print $1} {"n": 10} {1..3}'),
+    ],
+)
+def test_braces_around_a_column_s_name_stand_for_it(word: str, expected: str, tmp_path: Path) -> None:
+    assert command_line(tmp_path, "echo", word) == ["echo", expected]
+
+
+def test_the_shell_keeps_its_variables(tmp_path: Path) -> None:
+    line = command_line(tmp_path, "echo", "${learning-rate}", "{batch", "size}", shell=True)
+    assert line[2:] == ['echo ${learning-rate} "${1}"', "echo", "2"]
+
+
+@pytest.mark.parametrize(
+    ("words", "message"),
+    [
+        (["{n}", "{learning-rat}"], "no column learning-rat; line 1 has .* write {{learning-rat}}"),
+        (["{n}", "{batch", "size}"], "split {batch size} into words"),
+        (["{1}"], "no column 1;"),
+        (["{speed:.1f}"], "no column speed;"),
+    ],
+)
+def test_a_name_that_misses_its_column_is_an_error(words: list[str], message: str, tmp_path: Path) -> None:
+    with pytest.raises(ArgumentError, match=message):
+        command_line(tmp_path, "echo", *words)
 
 
 @pytest.mark.slow

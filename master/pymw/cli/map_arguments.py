@@ -50,6 +50,15 @@ def count(sources: Sequence[Iterable[str]]) -> int | None:
     return math.prod(lengths) if len(lengths) == len(sources) else None
 
 
+def for_system(value: str) -> str:
+    """Return a value as an argument or a file's name. It stays UTF-8 if the locale lacks its letters."""
+    try:
+        os.fsencode(value)
+    except UnicodeEncodeError:
+        return os.fsdecode(value.encode("utf-8", "surrogateescape"))
+    return value
+
+
 def _lists(names: Sequence[str], encoding: str) -> Iterable[str]:
     values = itertools.chain(*[_list(name, encoding) for name in names])
     return values if "-" in names else list(values)

@@ -7,7 +7,7 @@ import queue
 import re
 import sys
 import threading
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator
 from contextlib import closing, suppress
 from functools import partial
 from typing import Any
@@ -19,7 +19,7 @@ from pymw_packager.user_path import user_path
 from pymw_worker.gpu.cards import TITLES
 from pymw_worker.wrappers.command import EXACT
 
-from pymw.cli import map_arguments, table_file
+from pymw.cli import map_arguments, map_columns
 from pymw.cli.map_inputs import Inputs
 from pymw.cli.map_output import Printer
 from pymw.cli.retry import add_interface_to, chosen
@@ -153,17 +153,24 @@ def _add_files(parser: argparse.ArgumentParser) -> None:
 
 def _map(options: argparse.Namespace) -> int:
     words, sources = map_arguments.split(options.words, options.encoding)
-    if unknown := next(filter(None, map(_OF_PARALLEL.search, words)), None):
+    columns = None
+    if options.table:
+        if sources:
+            raise ArgumentError("use either --from or :::, not both")
+        columns = map_columns.read(options.table, options.encoding, words, options.shell)
+    line = columns.words if columns else words
+    if unknown := next(filter(None, map(_OF_PARALLEL.search, line)), None):
         raise ArgumentError(f"{unknown[0]} is not supported: use {{}}, {{1}} or, with --from, {{NAME}}")
     if options.halt and re.match(r"(now|soon|never)(,|$)|\d$", words[0]):
         raise ArgumentError(f"--halt takes no value such as {words[0]}: it stops at the first failure")
-    program = Command(" ".join(words) if options.shell else words, {}, options.shell, EXACT)
-    calls = _rows(options, program, sources) if options.table else _combinations(sources)
+    program = Command(" ".join(line) if options.shell else line, {}, options.shell, EXACT)
+    calls = _rows(columns, options.decimal) if columns else _combinations(sources)
     interface = registry.named(**{"name": "multicore", **chosen(options)})
     with closing(Printer(options.raw, options.keep_order)) as printer, _master(options, interface) as master:
         inputs = Inputs(master, words, program.named())
         program.inputs = inputs.of_line
         tasks = _Tasks(master, interface, program, options, inputs, printer)
+        tasks.fields = columns.fields if columns else {}
         tasks.run(calls, len(calls) if isinstance(calls, list) else map_arguments.count(sources))
     if inputs.changed:
         first, *others = inputs.changed
@@ -184,6 +191,9 @@ class _Tasks:
 
     Standard input and tasks may both take long, so the main thread waits for one queue. A thread puts the
     next call into it when asked; the threads in which tasks end put their numbers into it.
+
+    Attributes:
+        fields: The command's fields by the names of their columns; empty without a table.
     """
 
     def __init__(
@@ -196,6 +206,7 @@ class _Tasks:
         printer: Printer,
     ) -> None:
         self.submitted = self.failed = 0
+        self.fields: dict[str, str] = {}
         self._master = master.for_many_calls()
         self._program, self._options, self._printer = program, options, printer
         self._width = Width(interface)
@@ -283,9 +294,10 @@ class _Tasks:
         return len(self._open) < _MAX_TASKS
 
     def _submit(self, call: Call) -> None:
-        values: dict[str, Any] = {field: self._argument(value) for field, value in call.items()}
-        args, kwargs = ((), values) if self._options.table else (tuple(values.values()), {})
-        if self._inputs is not None and (versions := self._inputs.begin(call.values())):
+        values = [self._argument(word) for word in _words(call)]
+        args = [] if self.fields else values
+        kwargs: dict[str, Any] = dict(zip(self.fields.values(), values, strict=False))
+        if self._inputs is not None and (versions := self._inputs.begin(_words(call))):
             kwargs["pymw_files"] = versions
         try:
             task = self._master.submit(self._program, *args, **kwargs)
@@ -319,7 +331,11 @@ class _Tasks:
         self._bytes -= size
         self.failed += has_failed
         if self._inputs is not None:
-            self._inputs.end(call.values(), has_failed)
+            self._inputs.end(_words(call), has_failed)
+
+
+def _words(call: Call) -> list[str]:
+    return [map_arguments.for_system(value) for value in call.values()]
 
 
 def _master(options: argparse.Namespace, interface: Interface) -> Master:
@@ -354,15 +370,10 @@ def _combinations(sources: list[Iterable[str]]) -> Iterator[Call]:
     return (dict(zip(fields, values, strict=True)) for values in map_arguments.combinations(sources))
 
 
-def _rows(options: argparse.Namespace, program: Command, sources: Sequence[object]) -> list[Call]:
-    if sources:
-        raise ArgumentError("use either --from or :::, not both")
-    names = program.names()
-    if not names:
+def _rows(columns: map_columns.Columns, decimal: str) -> list[Call]:
+    if not columns.fields:
         raise ArgumentError("the command names no column of the table: put one in braces: --x {temperature}")
-    table = table_file.read(options.table, names, options.encoding, options.decimal)
-    for note in filter(None, table.note.split("\n")):
+    rows = columns.table.rows(columns.fields, decimal)
+    for note in columns.table.notes:
         command.complain("pymw", note)
-    if not table.rows:
-        raise ArgumentError(f"{options.table} has no rows below its header")
-    return table.rows
+    return rows

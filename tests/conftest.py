@@ -89,3 +89,9 @@ def pytest_collection() -> Generator[None, object, object]:
         gc.enable()
         gc.collect()
         gc.freeze()
+
+
+@pytest.fixture
+def yes_to_guesses(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Stand for a user who has allowed each file that `files=True` guesses."""
+    monkeypatch.setattr("pymw.files.guesses.Consent.refused", lambda self, guesses: set())

@@ -389,8 +389,8 @@ class Master(concurrent.futures.Executor):
 
     def _expect_files(self, fn: Callable[..., Any], iterables: tuple[Any, ...], star: bool) -> None:
         if self._options.sends_named_files and not self._runs_in_place(self._options):
-            written = self._options.outputs_in_place
-            self._named_files.expect(fn, calls_of_map(iterables, star), written, self._dispatcher.is_output)
+            calls = calls_of_map(iterables, star)
+            self._named_files.expect(fn, calls, self._options, self._dispatcher.is_output)
 
     def _map(
         self,

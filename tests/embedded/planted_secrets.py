@@ -56,7 +56,10 @@ class Archive:
     rows = secret("unused-class")
 """,
 }
-BESIDE_THE_CODE = {}
+BESIDE_THE_CODE = [
+    "beside.csv",
+    *(f"lab/records.{suffix}" for suffix in ("json", "txt", "nii", "pkl", "docx", "ipynb")),
+]
 PROGRAM = """
 import os, sys
 import numpy, pandas, pyarrow, pymw

@@ -36,6 +36,7 @@ def write_files(folder: Path, seed: str) -> dict[str, bytes]:
 
 
 @pytest.mark.parametrize("way", ["folder", "URL"])
+@pytest.mark.usefixtures("yes_to_guesses")
 def test_the_task_gets_them(signed: Lab, way: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     def read(*folders: str) -> list[dict[str, bytes]]:
         return [{path.name: path.read_bytes() for path in Path(folder).iterdir()} for folder in folders]

@@ -122,6 +122,7 @@ GRID = str(HERE / "grid.nc")
 
 def open_dataset(path):
     '''Stands for xarray and HDF5, which open files in compiled code.'''
+    os.path.isfile(path)  # otherwise PyMW could only guess that the bytes below are this file's path
     libc = ctypes.CDLL(None, use_errno=True)
     descriptor = libc.open(os.fsencode(path), 0)
     if descriptor < 0:

@@ -340,7 +340,7 @@ def test_secrets_stay_here_unless_the_package_is_public(index, own, site, caplog
     assert "fitter/.env (it may hold a secret)" in caplog.text
 
 
-def test_an_editable_dependency_travels_from_its_folder_without_unused_tables(index, own, site, tmp_path):
+def test_an_editable_dependency_travels_from_its_folder_without_unnamed_data(index, own, site, tmp_path):
     install(
         site, index.add("fitter", needs=["lab"]), own.add("lab", files={"lab.pth": str(tmp_path / "src")})
     )
@@ -350,7 +350,7 @@ def test_an_editable_dependency_travels_from_its_folder_without_unused_tables(in
     for name, text in {
         "__init__.py": "open('units.csv')",
         "units.csv": "",
-        "patients.csv": "",
+        "patients.json": "",
         "id_rsa": "",
     }.items():
         (tmp_path / "src/lab" / name).write_text(text)

@@ -28,7 +28,7 @@ PROJECT = {
 }
 
 
-def test_secrets_and_unused_tables_stay_here_and_the_rest_is_listed(
+def test_secrets_and_unnamed_data_stay_here_and_the_rest_is_listed(
     index, site, tmp_path, monkeypatch, caplog, capsys
 ):
     for name, text in PROJECT.items():
@@ -46,10 +46,9 @@ def test_secrets_and_unused_tables_stay_here_and_the_rest_is_listed(
         del sys.modules["studylab"]
     public = publishing.filtered(code, Options(files=["inputs"]), WarnOnce())
     assert b"git.example" in public.data and b"PRIVATE" not in public.data
-    assert "studylab/patients.csv (it is a table that the code does not name)" in caplog.text
     publishing.Announcer().announce(public, Plan())
     assert capsys.readouterr().err.splitlines()[2:-1] == [
-        "  data in their directories: studylab/settings.json, studylab/tables/mass.tsv, studylab/units.csv",
+        "  data in their directories: studylab/tables/mass.tsv, studylab/units.csv",
         "  files: inputs/ (1 file); 0 bytes in all",
     ]
     named = publishing.filtered(code, Options(files=["studylab/patients.csv"]), WarnOnce())

@@ -193,6 +193,7 @@ def texts_that_leave(seed, is_map):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("is_map", [False, True])
+@pytest.mark.usefixtures("yes_to_guesses")
 def test_the_same_texts_leave_as_in_the_plain_way_while_files_change(is_map, monkeypatch):
     quickly = [texts_that_leave(seed, is_map) for seed in range(12)]
     monkeypatch.setattr(alike_calls, "_key", lambda *args: None)

@@ -105,6 +105,7 @@ def test_generic_names_a_directory_that_only_this_computer_has(generic, root, ca
     assert f"{root}/disk/, which volunteers would lack" in caplog.text
 
 
+@pytest.mark.usefixtures("yes_to_guesses")
 def test_another_permission_than_the_program_has_is_named(generic, tmp_path, monkeypatch, caplog):
     monkeypatch.chdir(tmp_path)
     Path("fit.sh").write_text("#!/bin/sh")  # tasks may execute any script

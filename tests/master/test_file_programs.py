@@ -13,7 +13,7 @@ from pymw.files.returning.file_report import inputs_of
 
 from tests.support.soak import rounds
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("yes_to_guesses")]
 
 EXISTING = ["top.txt", "data/one.txt", "data/two.txt", "logs/run.log", "results/last.txt"]
 NEW = ["fresh.txt", "data/three.txt", "logs/other.log", "results/next.txt"]

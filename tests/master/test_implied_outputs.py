@@ -161,6 +161,7 @@ def test_what_a_tool_would_run_is_recognized(name, contents, reason):
     assert withheld.reason(name, Path("arrived"), ("out",), is_asked_for=False) == reason
 
 
+@pytest.mark.usefixtures("yes_to_guesses")
 def test_settings_that_a_task_has_written_send_no_files(master):
     master.submit(convert, "data/a.txt", "results/next.yaml").result(SOON)
     for name in ("results/next.yaml", "results/mine.yaml"):

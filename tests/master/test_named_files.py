@@ -23,7 +23,7 @@ from pymw.tasks.options import Options
 from pymw_worker import names
 from pymw_worker.files import parcels as worker_parcels
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("yes_to_guesses")]
 
 FILES = "a.txt a.json b.txt run_1.dat run_2.dat tables/x.csv tables/y.txt tables/.env results/old.txt"
 

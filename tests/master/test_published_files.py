@@ -1,5 +1,8 @@
 """The user sees what leaves, formats arrive whole, and a run notices the files that change."""
 
+import ctypes
+import errno
+import glob
 import os
 import re
 import select
@@ -12,9 +15,10 @@ from pathlib import Path
 
 import pymw
 import pytest
-from pymw.files import guesses, public_list, used_paths
+from pymw.files import answers, guesses, public_list, used_paths
 from pymw.files.named_files import NamedFiles
 from pymw.files.search import Search
+from pymw.tasks.options import Options
 
 pytestmark = pytest.mark.slow
 
@@ -71,6 +75,7 @@ def test_an_hdf5_file_brings_the_files_that_it_links_to():
     ]
 
 
+@pytest.mark.usefixtures("yes_to_guesses")
 def test_a_database_that_is_open_in_wal_mode_arrives_whole_or_with_a_warning(caplog):
     count = function_of(
         "def task(path): return len(sqlite3.connect(path).execute('SELECT * FROM t').fetchall())"
@@ -86,6 +91,7 @@ def test_a_database_that_is_open_in_wal_mode_arrives_whole_or_with_a_warning(cap
 
 
 @pytest.mark.usual
+@pytest.mark.usefixtures("yes_to_guesses")
 def test_generic_lists_every_file_announces_additions_and_holds_secrets_back(capsys, caplog):
     letters = [f"{letter}.txt" for letter in "abcdefgh"]
     create(" ".join([*letters, "patients.csv", "inputs/.env", "inputs/cases.csv"]))
@@ -139,7 +145,7 @@ class Volunteers:
 
 def published(*arguments):
     interface = Volunteers()
-    NamedFiles(interface).expect(open, zip(arguments), (), lambda name: False)
+    NamedFiles(interface).expect(open, zip(arguments), Options(), lambda name: False)
     return interface.published
 
 
@@ -148,8 +154,8 @@ def test_the_answer_about_guesses_is_remembered(answer, sent, monkeypatch):
     create("a.dat a.xyz b[1].dat b[1].xyz")
     Path(".pymwignore").write_text("raw/", encoding="utf-16")
     lines = ["what?\n", f"{answer}\n"]
-    monkeypatch.setattr(guesses, "_has_terminal", lambda: True)
-    monkeypatch.setattr(guesses, "_typed_line", lambda deadline: lines.pop(0))
+    monkeypatch.setattr(answers, "_has_terminal", lambda: True)
+    monkeypatch.setattr(answers, "_typed_line", lambda deadline: lines.pop(0))
     expected = ["a.dat", "a.xyz", "b[1].dat", "b[1].xyz"] if sent else ["a.dat", "b[1].dat"]
     assert published("a.dat", "b[1].dat") == published("a.dat", "b[1].dat") == expected
     assert lines == []
@@ -157,9 +163,95 @@ def test_the_answer_about_guesses_is_remembered(answer, sent, monkeypatch):
     assert published("raw/x.csv") == []
 
 
-def test_without_a_terminal_guesses_are_sent(capsys):
+def test_without_a_terminal_guesses_stay_here(capsys):
     create("a.dat a.xyz")
-    assert published("a.dat") == ["a.dat", "a.xyz"] and "Send them?" not in capsys.readouterr().err
+    assert published("a.dat") == ["a.dat"] and "Send them?" not in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("reply", ["y", "silence", "no frontend", "stop button"])
+def test_a_notebook_asks_through_input_but_not_for_ever(reply, monkeypatch):
+    def kernel_input(question):
+        while reply == "silence":
+            time.sleep(0.01)
+        if reply != "y":
+            raise NotImplementedError if reply == "no frontend" else KeyboardInterrupt
+        return reply
+
+    create("a.dat a.xyz")
+    monkeypatch.setitem(sys.modules, "ipykernel", sys)
+    monkeypatch.setattr("builtins.input", kernel_input)
+    monkeypatch.setattr(guesses, "_PATIENCE", 0.1 if reply == "silence" else SOON)
+    if reply == "stop button":
+        with pytest.raises(KeyboardInterrupt):
+            published("a.dat")
+    else:
+        assert published("a.dat") == (["a.dat", "a.xyz"] if reply == "y" else ["a.dat"])
+
+
+def reads(seed):
+    return Path("patients.csv").read_text() if time.time() > seed else ""
+
+
+def asks_for(path):
+    return time.time() > 0 and Path(path).exists()
+
+
+def catches(path):
+    try:
+        return Path(path).read_text() if time.time() > 0 else ""
+    except Exception:
+        return ""
+
+
+def lists(seed):
+    return [path.name for path in Path("data").iterdir()]
+
+
+@pytest.mark.parametrize(
+    ("task", "argument", "pasted"),
+    [
+        (reads, 0, "patients.csv"),
+        (asks_for, "patients.csv", "patients.csv"),
+        (catches, "patients.csv", "patients.csv"),
+        (lists, 0, "data"),
+        (catches, "{}/patients.csv", "patients.csv"),
+    ],
+)
+def test_a_task_that_needs_a_guess_fails_with_the_line_to_paste(task, argument, pasted):
+    create("patients.csv data/a.txt")
+    argument = argument and argument.format(Path.cwd())
+    with pymw.Master("generic", max_workers=1, files=True, run="./run") as master:
+        with pytest.raises(RuntimeError, match=re.escape(f"files=[True, {pasted!r}]")):
+            master.submit(task, argument).result(SOON)
+        assert master.options(files=[True, pasted]).submit(task, argument).result(SOON) == task(argument)
+    with pymw.Master(1, files=True, outputs="*.out") as master:
+        assert master.submit(task, argument).result(SOON) == task(argument)
+
+
+def test_compiled_code_that_misses_a_guess_gets_the_line_to_paste(caplog):
+    def task(path):
+        if time.time() > 0 and ctypes.CDLL(None).open(os.fsencode(path), 0) < 0:
+            raise OSError(errno.ENOENT, "unable to open file", str(path))
+
+    create("patients.csv")
+    with pymw.Master("generic", max_workers=1, files=True) as master:
+        error = master.submit(task, "patients.csv").exception(SOON)
+    assert type(error) is FileNotFoundError and "files=[True, 'patients.csv']" in caplog.text
+
+
+def test_what_a_literal_pattern_lists_is_no_guess(capsys):
+    create("data/a.csv data/b.csv data/notes.txt run_1.csv patients.csv")
+
+    def task(folder):
+        texts = [Path(path).read_text() for path in sorted(glob.glob(f"{folder}/*.csv"))]  # noqa: PTH207
+        for path in Path().glob("run_*.csv"):
+            if path.stat().st_size:
+                texts.append(path.read_text())
+        return Path("patients.csv").read_text() if time.time() < 0 else texts
+
+    with pymw.Master("generic", max_workers=1, files=True) as master:
+        assert list(master.map(task, ["data"])) == [["data/a.csv", "data/b.csv", "run_1.csv"]]
+    assert re.findall("files: (.*);", capsys.readouterr().err)[-1] == "data/ (2 files), run_1.csv"
 
 
 ASKING = """
@@ -170,7 +262,7 @@ fcntl.ioctl(0, termios.TIOCSCTTY, 0)
 public_list.KIND = str(Path.cwd())
 consent = guesses.Consent()
 for name, guesses._PATIENCE in ("a", 600), ("b", 0), ("c", 600):
-    consent.ask({name: publishing.Outgoing(Path(name).absolute(), "it matches *")})
+    assert consent.refused({name: publishing.Outgoing(Path(name).absolute(), "it matches *")}) == {name}
 """
 
 

@@ -221,7 +221,7 @@ EACH = "for name in os.listdir('data'):\n        "
         (EACH + "if name.endswith('.npy'): last = name\n    open('data/' + last)", "data/a.npy", ""),
         ("return [p for p in sorted(Path('data').iterdir()) if p.match('*.npy')]", "", "data/a.npy"),
         ("return [open(e.path) for e in os.scandir('data') if e.name.startswith('1')]", "", "data/1.csv"),
-        ("return [open(p) for p in glob.glob('data/*.csv') if 'all' in p]", "", "data/all.csv"),
+        ("return [open(p) for p in glob.glob('data/*.csv') if 'all' in p]", "data/all.csv", ""),
         (
             "for top, _, names in os.walk('data'): [open(f'{top}/{x}') for x in names if 'npy' in x]",
             "",

@@ -358,7 +358,10 @@ def files_of_a_shared_reading(trip: Trip) -> None:
     trip.may_group &= not limits.FILES_TRAVEL_ALONE.applies(trip.road)
     (trip.folder / "wood.txt").write_text("wood")
     trip.run("""
-        import math
+        import math, pathlib
+        from pymw.files import guesses
+
+        guesses._allow([pathlib.Path("wood.txt").absolute()])  # as by a yes to an earlier start
 
         def call(number):
             begin(number)

@@ -52,6 +52,7 @@ def count(path):
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("yes_to_guesses")
 def test_a_process_serves_no_later_map_when_an_input_file_has_changed(program):
     script = program(COUNTING)
 

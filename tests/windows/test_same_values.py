@@ -149,6 +149,7 @@ def project(
         yield lab.project.folder
 
 
+@pytest.mark.usefixtures("yes_to_guesses")
 def test_paths_files_and_the_functions_of_os_are_as_in_the_program(
     project: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -13,7 +13,7 @@ call's job, and names a place in `areas` for its output. Six rules hold:
    format's parser. Whether a folder is PyMW's own is never guessed from a name.
    Doubt sends less, and whatever depends on a condition that was not evaluated is a guess.
 2. The user sees everything before it leaves: a list has each file with its reason. A file that tasks may not
-   need is a *guess*, and at a terminal PyMW asks before new guesses leave. `.pymwignore` keeps files here.
+   need is a *guess*, and leaves only after the user's yes. `.pymwignore` keeps files here.
 3. There is one gate for every byte, whatever its size and however it was named. PyMW's own keys never pass
    it. Other secrets pass only if `files=` names that very file.
 4. What a task was told is checked against this computer, and a difference is a warning. A volunteer learns
@@ -35,7 +35,9 @@ settings.py       rule 1: the texts in a file of settings that may be paths
 strings.py        the strings that a value holds
 publishing.py     rules 2 and 3; the gate itself is pymw_packager.private_files, because layers need it too
 public_list.py    rule 2: the file with the whole list
-guesses.py        rule 2: the question at a terminal
+guesses.py        rule 2: the question at a terminal or in a notebook
+answers.py        waits for the answer
+package_data.py   the data files of own packages that no code names
 originals.py      notices changes of the files that tasks read in place
 parcels.py        how the files of a call travel
 data_files.py     how those of a function do; programs/ builds on it

@@ -1,4 +1,4 @@
-"""Asks the user before files leave that PyMW has only guessed.
+"""Lets files that PyMW has only guessed leave only after the user's yes.
 
 A refusal is written to `.pymwignore`, where the gate finds it. Consent is kept in the user's cache: if that
 is lost, PyMW only asks again.
@@ -8,21 +8,20 @@ from __future__ import annotations
 
 import hashlib
 import os
-import select
-import sys
 import threading
 import time
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping, Set
 from contextlib import suppress
 from pathlib import Path
 
 from pymw_packager import cache
 from pymw_packager.files import decoded
 from pymw_packager.private_files import ignore_files
+from pymw_worker.files import withheld
 
 from pymw import terminal
 from pymw.errors import ArgumentError
-from pymw.files import public_list
+from pymw.files import answers, public_list
 from pymw.files.publishing import Outgoing
 from pymw.system import files
 
@@ -39,28 +38,50 @@ class Consent:
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
-        self._asked: set[Path] = set()
+        self._verdicts: dict[Path, bool] = {}  # whether each guess may leave
         self._keeps_asking = True
+        self._allows_all = False
 
-    def ask(self, guesses: Mapping[str, Outgoing]) -> None:
-        """Ask about the new ones among guesses, given by their names in the task. Raises ArgumentError."""
+    def refused(self, guesses: Mapping[str, Outgoing]) -> set[str]:
+        """Ask about new guesses, and return the names of all without a yes. Raises ArgumentError."""
         with self._lock:
-            if not (guesses and self._keeps_asking and _has_terminal()):
-                return
-            undecided = {name: guess for name, guess in guesses.items() if guess.path not in self._asked}
+            undecided = {name: guess for name, guess in guesses.items() if guess.path not in self._verdicts}
             allowed = _allowed() if undecided else set()
             new = {name: guess for name, guess in undecided.items() if _digest(guess.path) not in allowed}
-            if not new:
-                return
-            _show(new)
+            has_yes = bool(new) and self._ask(new)
+            for name, guess in undecided.items():
+                self._verdicts[guess.path] = has_yes or name not in new
+            return {name for name, guess in guesses.items() if not self._verdicts[guess.path]}
+
+    def _ask(self, guesses: Mapping[str, Outgoing]) -> bool:
+        """Return whether the user lets these leave, and remember the answer. Raises ArgumentError."""
+        answer = "a" if self._allows_all else ""
+        if not answer and self._keeps_asking and answers.can_ask():
+            _show(guesses)
             answer = _answer()
-            self._keeps_asking = answer in ("y", "n")
-            paths = [guess.path for guess in new.values()]
-            if answer == "n":
-                _keep_at_home(paths)
-            elif answer:
-                _allow(paths)
-            self._asked.update(paths)
+            self._keeps_asking, self._allows_all = bool(answer), answer == "a"
+        paths = [guess.path for guess in guesses.values()]
+        if answer == "n":
+            _keep_at_home(paths)
+        elif answer:
+            _allow(paths)
+        return answer in ("y", "a")
+
+
+def list_for_tasks(names: Set[str], strings: Iterable[str]) -> dict[str, Path]:
+    """Return the file that fails a task which looks for these guesses, by its name there.
+
+    `strings` are those of the task's code. Raises ArgumentError.
+    """
+    listing = withheld.pack(withheld.GUESSES, names, strings)
+    name = hashlib.sha256(listing).hexdigest()[:32]
+    try:
+        path = cache.folder(public_list.KIND) / f"{name}.withheld"
+        if not path.exists() or path.stat().st_mtime < time.time() - 86_400:  # old lists are removed
+            files.write(path, [listing], sync=False)
+    except OSError as error:
+        raise ArgumentError(f"the list of the files that are not sent cannot be written: {error}") from error
+    return {f"{withheld.FOLDER}/{name}": path}
 
 
 def _show(guesses: Mapping[str, Outgoing]) -> None:
@@ -69,50 +90,21 @@ def _show(guesses: Mapping[str, Outgoing]) -> None:
         whole = public_list.ListFile()
         whole.add(lines)
         lines[_SHOWN:] = [f"  and {len(lines) - _SHOWN:,} more; {whole.whereabouts}"]
-    public_list.say("pymw: tasks may need these files, but PyMW cannot be sure:", *lines)
+    public_list.say(
+        "pymw: tasks may need these files, but PyMW cannot be sure. A yes also holds for volunteers:", *lines
+    )
 
 
 def _answer() -> str:
     """Return "y", "a" or "n"; "" if the user gives none in time."""
     deadline = time.monotonic() + _PATIENCE
     while True:
-        print(_QUESTION, end="", file=sys.stderr, flush=True)
-        line = _typed_line(deadline)
+        line = answers.ask(_QUESTION, deadline)
         if not line:
-            public_list.say("", "pymw: there was no answer, so they are sent")
+            public_list.say("", "pymw: there was no answer, so they are not sent")
             return ""
         if line.strip().lower() in ("y", "yes", "a", "all", "n", "no"):
             return line.strip().lower()[0]
-
-
-def _has_terminal() -> bool:
-    try:
-        if not (sys.stdin.isatty() and sys.stderr.isatty()):
-            return False
-        # A job in the background would be stopped if it read.
-        return sys.platform == "win32" or os.tcgetpgrp(sys.stdin.fileno()) == os.getpgrp()
-    except (AttributeError, OSError, ValueError):  # a stream is None or closed
-        return False
-
-
-def _typed_line(deadline: float) -> str:
-    """Return the next line; "" at the end of the input, or at the deadline."""
-    if sys.platform == "win32":
-        import msvcrt  # noqa: PLC0415
-
-        line = ""
-        while not line.endswith("\r"):
-            if time.monotonic() >= deadline:
-                return ""
-            if msvcrt.kbhit():
-                line += msvcrt.getwche()
-            else:
-                time.sleep(0.05)
-        print(file=sys.stderr)
-        return line
-    else:
-        is_ready = select.select([sys.stdin], [], [], max(0.0, deadline - time.monotonic()))[0]
-        return sys.stdin.readline() if is_ready else ""
 
 
 def _digest(path: Path) -> str:

@@ -27,14 +27,13 @@ from weakref import WeakKeyDictionary, WeakValueDictionary
 from pymw_packager import private_files
 from pymw_packager.warn_once import WarnOnce
 from pymw_worker.errors import FormatError
-from pymw_worker.formats import bundle
+from pymw_worker.formats import bundle, container
 
 from pymw import terminal
 from pymw.errors import ArgumentError, FunctionError
-from pymw.files import data_files, parcels, strings, used_paths
+from pymw.files import data_files, guesses, package_data, parcels, strings, used_paths
 from pymw.files.alike_calls import AlikeCalls
 from pymw.files.file_names import last_link
-from pymw.files.guesses import Consent
 from pymw.files.input_versions import InputVersions
 from pymw.files.originals import Originals
 from pymw.files.parcels import Parcel
@@ -47,7 +46,7 @@ from pymw.files.uses.values import UNKNOWN
 from pymw.future import Future
 from pymw.programs import joblib_batches
 from pymw.programs.changes import fingerprint
-from pymw.programs.code_bundle import CodeBundle
+from pymw.programs.code_bundle import ASKED_DATA, CodeBundle
 from pymw.programs.command import FileName
 from pymw.programs.large_data import mapped_data
 from pymw.programs.own_modules import named_modules, unloaded
@@ -86,12 +85,21 @@ class _Found:
         behind_link: The names of those that are never sent, such as those behind a link that is not followed.
         settings: Those whose contents may name modules: all that no task has written.
         named_by: For each name, the path that has brought the file.
+        unkeyed: The names of those that another key of the call covers.
+        strings: Those of the function and its arguments.
     """
 
     paths: dict[str, Path] = field(default_factory=dict)
     behind_link: set[str] = field(default_factory=set)
     settings: set[str] = field(default_factory=set)
     named_by: dict[str, NamedPath] = field(default_factory=dict)
+    unkeyed: frozenset[str] = frozenset()
+    strings: Iterable[str] = ()
+
+    def confirm(self, names: Iterable[str]) -> None:
+        """Note that these are no guesses, because tasks get them anyway."""
+        for name in names:
+            self.named_by[name] = self.named_by[name]._replace(is_guess=False)
 
     def outgoing(self, names: Iterable[str]) -> dict[str, Outgoing]:
         """Return some of the files with the reasons for sending them."""
@@ -114,6 +122,7 @@ class _Reading:
         large: The others.
         modules: The program's modules that they name, as a file of settings may.
         originals: Their versions, if tasks read the originals.
+        sent: Those that tasks get, and the list of the guesses that they don't get.
     """
 
     stamps: object
@@ -122,6 +131,7 @@ class _Reading:
     large: dict[str, Path] = field(default_factory=dict)
     modules: frozenset[str] = frozenset()
     originals: Originals | None = None
+    sent: dict[str, Path] = field(default_factory=dict)
 
 
 class _Shared(NamedTuple):
@@ -131,11 +141,13 @@ class _Shared(NamedTuple):
         files: By their names in the task.
         reading: Their state.
         names: Those of all files that the bundle then has.
+        unsent: Those that the call's key covers, although the bundle lacks them.
     """
 
     files: dict[str, Path]
     reading: _Reading
     names: frozenset[str]
+    unsent: frozenset[str]
 
 
 @dataclass
@@ -145,6 +157,7 @@ class _Function:
     Attributes:
         digest: The bundle's.
         present: The names of its modules, their data, and the files that the user has listed.
+        unnamed: Those of these data that stay here, unless a call names them.
         strings: The strings of its code and variables.
         endings: Those that may complete an argument.
         modules: The program's modules that they name.
@@ -158,6 +171,7 @@ class _Function:
 
     digest: str
     present: set[str]
+    unnamed: set[str]
     strings: set[str]
     endings: set[str]
     modules: frozenset[str]
@@ -195,7 +209,7 @@ class NamedFiles:
         self._warnings = doubts.Doubts()
         self._advice = WarnOnce()
         self._reading_seconds: defaultdict[str, float] = defaultdict(float)  # by the function's name
-        self._consent = Consent()
+        self._consent = guesses.Consent()
         self._reader = used_paths.Reader()
         self._parcel_memory = parcels.Memory()
         self._functions: WeakKeyDictionary[UserFunction, _Function] = WeakKeyDictionary()
@@ -204,6 +218,11 @@ class NamedFiles:
         self._folders_of_map: dict[tuple[NamedPath, frozenset[str]], _Reading] | None = None
         self._input_versions: defaultdict[str, InputVersions] = defaultdict(InputVersions)
         self._has_checked_inputs = False
+
+    @property
+    def _is_for_volunteers(self) -> bool:
+        """Whether tasks go to volunteers, or rehearse that on `generic`."""
+        return self._interface.on_volunteers or self._interface.has_runtimes
 
     def for_many_calls(self) -> NamedFiles:
         """Return the same for a map, which reads folders and the function's files only once."""
@@ -216,13 +235,13 @@ class NamedFiles:
         self,
         function: Callable[..., Any],
         calls: Iterable[tuple[Any, ...]],
-        written: Iterable[str],
+        options: Options,
         is_output: Callable[[str], bool],
     ) -> None:
         """Count the files in a map's arguments, so that its first job can say how much all will publish."""
-        if not (self._interface.on_volunteers or self._interface.has_runtimes):
+        if not self._is_for_volunteers:
             return
-        search = Search(written, is_output=is_output)
+        search = _search_for(options, is_output)
         self._publish(_find(search, self._reader.of_map(function, calls, search)), warns=False)
 
     def add_to(
@@ -246,12 +265,13 @@ class NamedFiles:
         with self._lock, doubts.Collecting(task.work.doubts):
             function = self._function(task.work, plain)
             read = partial(self._read_call, task.work, function.uses, search)
-            guesses = partial(used_paths.state_of_guesses, search, is_map=self._folders_of_map is not None)
-            uses = function.calls.uses_of(task.work.function, code, args, kwargs, read, guesses)
+            state = partial(used_paths.state_of_guesses, search, is_map=self._folders_of_map is not None)
+            uses = function.calls.uses_of(task.work.function, code, args, kwargs, read, state)
             search = search.with_old_outputs() if uses.is_complete else search
             shared = self._shared(function, uses, search, in_place)
             named = _own_paths(uses, function, arguments, texts, search)
-            of_call = [self._read_argument(each, search, shared.names, in_place) for each in named]
+            all_texts = function.strings, texts
+            of_call = [self._read_argument(each, search, shared, in_place, all_texts) for each in named]
             readings = [shared.reading, *of_call]
             keys = [reading.key for reading in readings if reading.key]
             modules = function.modules | named_modules.find(texts, (), plain.mentions)
@@ -360,7 +380,10 @@ class NamedFiles:
             modules = named_modules.find(texts, (), code.mentions)
             in_objects = strings.in_library_objects(strings.values_of(code))
             uses = self._reader.of_function(work.function, code)
-            function = _Function(code.digest, present, texts, endings_among(texts), modules, in_objects, uses)
+            unnamed = package_data.unnamed(code) if self._is_for_volunteers else set()
+            function = _Function(
+                code.digest, present, unnamed, texts, endings_among(texts), modules, in_objects, uses
+            )
             self._functions[work] = function
         return function
 
@@ -374,26 +397,31 @@ class NamedFiles:
         if not uses.is_complete:
             named = _with_guesses(named, search.of_function(function.strings))
         files = _find(search, named, in_place)
+        files.strings = function.strings
+        present = function.present - function.unnamed
+        files.confirm(present.intersection(files.paths))
         reading = self._read(files, last.reading if last else None, only_key=True, is_sent=not in_place)
         if last is not None and reading is last.reading:
             return last
         if len(function.shared) > parcels.MAX_SEPARATE:
             function.shared = {}
-        sent = self._to_send(files, warns=False)
-        absent = {name: path for name, path in sent.items() if name not in function.present}
-        function.shared[key] = _Shared(absent, reading, frozenset([*absent, *function.present]))
+        absent = {name: path for name, path in reading.sent.items() if name not in present}
+        unsent = function.unnamed.union(self._to_send(files, warns=False)) - absent.keys() - present
+        function.shared[key] = _Shared(absent, reading, frozenset([*absent, *present]), frozenset(unsent))
         return function.shared[key]
 
     def _read_argument(
-        self, named: NamedPath, search: Search, present: frozenset[str], in_place: bool
+        self, named: NamedPath, search: Search, shared: _Shared, in_place: bool, texts: Iterable[set[str]]
     ) -> _Reading:
         """Return the files that one argument names, except those that are present in the bundle."""
-        of_map = self._folders_of_map
+        of_map, present = self._folders_of_map, shared.names
         if of_map is not None and (named, present) in of_map:
             return of_map[named, present]
         files = _find(search, [named], in_place)
         for name in [name for name in files.paths if name in present]:
             del files.paths[name]
+        files.unkeyed = shared.unsent.intersection(files.paths)
+        files.strings = itertools.chain.from_iterable(texts)
         reading = self._read(files, None, only_key=in_place, is_sent=not in_place)
         if of_map is not None and named.is_folder:
             of_map[named, present] = reading
@@ -404,6 +432,8 @@ class NamedFiles:
         stamps = (
             tuple(files.paths),
             files.behind_link,
+            files.unkeyed,
+            {name for name in files.paths if files.named_by[name].is_guess},
             only_key,
             is_sent,
             data_files.stamps(files.paths.values()),
@@ -413,7 +443,7 @@ class NamedFiles:
                 return earlier
         sent = self._publish(files) if is_sent else self._to_send(files, warns=False)
         settings = [path for name, path in sent.items() if name in files.settings]
-        reading = _Reading(stamps, modules=named_modules.find((), settings))
+        reading = _Reading(stamps, modules=named_modules.find((), settings), sent=sent)
         if is_sent:
             small, reading.large = data_files.by_size(sent)
             if small and not only_key:
@@ -423,25 +453,27 @@ class NamedFiles:
             reading.originals = Originals(files.paths)
         # Files that are not sent count, too: tasks in the program's folder read them.
         hashed = reading.parcel or reading.originals
-        reading.key = _key_of(files.paths, hashed.digests if hashed else {})
+        keyed = {name: path for name, path in files.paths.items() if name not in files.unkeyed}
+        reading.key = _key_of(keyed, hashed.digests if hashed else {})
         self._recent_readings.append(reading)
         return reading
 
     def _publish(self, files: _Found, warns: bool = True) -> dict[str, Path]:
-        """Ask the user about guesses, and tell the interface of the files that will leave; return those."""
+        """Ask the user about guesses, and tell the interface of the files that will leave.
+
+        Returns these, with the list of the guesses that stay here, if any do. Raises ArgumentError.
+        """
         sent = self._to_send(files, warns)
         outgoing = files.outgoing(sent)
-        guesses = {name: file for name, file in outgoing.items() if file.is_guess}
-        for name in guesses:
+        guessed = {name: file for name, file in outgoing.items() if file.is_guess}
+        for name in guessed:
             if warning := files.named_by[name].warning:
                 # Each call of a map may have its own file of settings.
                 self._warnings.warn(terminal.visible(warning), topic=re.sub(r"\d+", "", warning))
-        if guesses and self._interface.on_volunteers:
-            self._consent.ask(guesses)
-            sent = self._to_send(files, warns)  # the answer may have kept some here
-            outgoing = files.outgoing(sent)
-        self._interface.will_publish(outgoing)
-        return sent
+        refused = self._consent.refused(guessed) if guessed and self._is_for_volunteers else set()
+        sent = {name: path for name, path in sent.items() if name not in refused}
+        self._interface.will_publish(files.outgoing(sent))
+        return sent | guesses.list_for_tasks(refused, files.strings) if refused and warns else sent
 
     def _to_send(self, files: _Found, warns: bool = True) -> dict[str, Path]:
         """Return the files except secrets and those that a link leads out to."""
@@ -490,7 +522,8 @@ class NamedFiles:
     ) -> CodeBundle:
         """Return the code bundle with the function's files, and with the call's large ones."""
         with_large = [reading for reading in of_call if reading.large]
-        key = code.digest, version, shared.reading.key, shared.names, *(reading.key for reading in with_large)
+        key: tuple[Any, ...] = code.digest, version, shared.reading.key, shared.names
+        key += tuple((reading.key, *reading.large) for reading in with_large)
         if key not in function.bundles:
             files = dict(shared.files)
             for reading in with_large:
@@ -576,6 +609,7 @@ def _find(search: Search, named_paths: list[NamedPath], in_place: bool = False) 
         for name in paths:
             if name not in files.named_by or files.named_by[name].is_guess:
                 files.named_by[name] = named
+    files.confirm(name for name, path in files.paths.items() if search.is_listed(path))
     files.behind_link = files.paths.keys() - allowed
     files.settings = {name for name in allowed if not search.may_be_output(name)}
     return files
@@ -620,6 +654,9 @@ def _with_files(code: CodeBundle, files: Mapping[str, Path], has_own_folder: boo
     facts = dict(before.file_facts)
     for fact, lines in added.facts.items():
         facts[fact] = "\n".join(filter(None, [facts.get(fact), lines]))
+    if asked := sorted(files.keys() & before.modules().keys()):
+        earlier = container.read(code.data, bundle.KIND).facts.get(ASKED_DATA, "")
+        facts[ASKED_DATA] = "\n".join([*earlier.splitlines(), *asked])
     try:
         larger = code.changed(members, facts)
     except FormatError as error:

@@ -56,7 +56,7 @@ def _new_file() -> Path:
 def _remove_old_lists() -> None:
     """Each start of a program leaves one, and a scheduler may start it every minute."""
     oldest = time.time() - _KEPT_SECONDS
-    for path in cache.folder(KIND).glob("*.txt"):
+    for path in [*cache.folder(KIND).glob("*.txt"), *cache.folder(KIND).glob("*.withheld")]:
         with suppress(OSError):  # another program has been quicker
             if path.stat().st_mtime < oldest:
                 path.unlink()

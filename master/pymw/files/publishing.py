@@ -2,7 +2,8 @@
 
     pip install -e .        # lab/ has __init__.py, but also credentials.json and patients.csv
 
-A task that imports `lab` gets its whole folder, except what pymw_packager.private_files keeps back.
+A task that imports `lab` gets its modules and the data that package_data.py chooses, except what
+pymw_packager.private_files keeps back.
 """
 
 from __future__ import annotations
@@ -17,19 +18,19 @@ from dataclasses import replace
 from pathlib import Path
 from typing import NamedTuple
 
-from pymw_packager import private_files
+from pymw_packager import hashing, private_files
 from pymw_packager.layers.plan import Plan
 from pymw_packager.private_files import own_keys
 from pymw_packager.sizes import size
 from pymw_packager.warn_once import WarnOnce
+from pymw_worker.files import withheld
 from pymw_worker.formats import bundle, container
 
 from pymw import terminal
 from pymw.errors import ArgumentError
-from pymw.files import companions, data_files
+from pymw.files import companions, data_files, package_data
 from pymw.files.public_list import ListFile, say
 from pymw.programs.code_bundle import CodeBundle
-from pymw.programs.own_modules import module_origin
 from pymw.system import current_folder
 from pymw.tasks.options import ListedFiles, Options
 
@@ -52,7 +53,7 @@ def filtered(code: CodeBundle, options: Options, warnings: WarnOnce) -> CodeBund
     if options.reads_originals:
         reasons |= dict.fromkeys(_found_in_place(box, options), "")
     if not reasons:
-        return code
+        return without_unnamed_data(code, options)
     if not options.reads_originals:
         warnings.warn(private_files.warning({_name_of(member): why for member, why in reasons.items()}))
     members = {member: box.read(member) for member in box.members if member not in reasons}
@@ -61,7 +62,23 @@ def filtered(code: CodeBundle, options: Options, warnings: WarnOnce) -> CodeBund
     if large:
         facts[bundle.LARGE] = "\n".join(file.line for file in large)
     data = bytes(container.pack(bundle.KIND, facts, members))
-    return replace(code, data=data, digest=bundle.read(data).digest, large=large)
+    code = replace(code, data=data, digest=bundle.read(data).digest, large=large)
+    return without_unnamed_data(code, options)
+
+
+def without_unnamed_data(code: CodeBundle, options: Options) -> CodeBundle:
+    """Return the bundle with a list that fails tasks, in the place of its packages' unnamed data files."""
+    names = package_data.unlisted(package_data.unnamed(code), options)
+    if not names:
+        return code
+    box = container.read(code.data, bundle.KIND)
+    removed = {bundle.MODULES + name for name in names}
+    members = {member: box.read(member) for member in box.members if member not in removed}
+    if not options.shared_disk:  # there, tasks find the originals beside their modules
+        listing = withheld.pack(withheld.PACKAGE_DATA, names, package_data.templates_in(code))
+        members[f"{bundle.FILES}{withheld.FOLDER}/{hashing.sha256(listing)[:16]}"] = listing
+    data = bytes(container.pack(bundle.KIND, box.facts, members))
+    return replace(code, data=data, digest=bundle.read(data).digest)
 
 
 def _found_in_place(box: container.Container, options: Options) -> Iterator[str]:
@@ -77,8 +94,7 @@ def _reasons_to_keep(box: container.Container, code: CodeBundle, options: Option
     listed = {Path(path).resolve() for _, path in options.listed_files}
     matched = options.matched_files()
     paths = {member: _path_of(member, matched) for member in box.members if _is_users(member)}
-    unlisted = [member for member, path in paths.items() if not _is_among(path, listed)]
-    reasons = dict.fromkeys(_unused_tables(unlisted, box, code), private_files.UNUSED_TABLE)
+    reasons = {}
     for member, path in paths.items():
         if reason := _reason_to_keep_member(member, box.read(member), path, _is_among(path, listed)):
             reasons[member] = reason
@@ -145,34 +161,12 @@ def _path_of(member: str, files: ListedFiles) -> Path | None:
     """Return where a member of a bundle has been read; None if that is not known."""
     name = _name_of(member)
     if member.startswith(bundle.MODULES):
-        return _path_beside_modules(name)
+        return package_data.path_beside_modules(name)
     for listed_name, listed_path in reversed(files):
         top = listed_name.replace("\\", "/")
         if f"{name}/".startswith(f"{top}/"):
             return Path(listed_path, name[len(top) + 1 :])
     return Path(name) if os.path.isfile(name) else None  # noqa: PTH113  a command's line names it
-
-
-def _path_beside_modules(name: str) -> Path | None:
-    top, _, rest = name.partition("/")
-    module = top.partition(".")[0]
-    spec = module_origin.spec_of(module) if module.isidentifier() else None
-    if spec is None:
-        return None
-    folders = spec.submodule_search_locations or ()
-    paths = [Path(folder, rest) for folder in folders] if rest else [Path(spec.origin or "")]
-    return next(filter(os.path.isfile, paths), None)
-
-
-def _unused_tables(members: list[str], box: container.Container, code: CodeBundle) -> list[str]:
-    """Return those members that are tables beside modules, and that no code names."""
-    beside_modules = [member for member in members if member.startswith(bundle.MODULES)]
-    tables = [member for member in beside_modules if private_files.is_table(_name_of(member))]
-    if not tables:
-        return []
-    sources = (box.read(member) for member in box.members if member.endswith(".py"))
-    strings = private_files.strings_in(sources) | code.mentions
-    return [member for member in tables if not private_files.is_named(_name_of(member), strings)]
 
 
 class Outgoing(NamedTuple):
@@ -292,7 +286,7 @@ def _series_of(name: str) -> str:
 def _entries_about_code(code: CodeBundle, plan: Plan) -> Iterator[str]:
     """Yield a line of the whole list for each module, each file beside one, and each private package."""
     for name in _modules_and_their_data(code):
-        yield f"{name}: {'tasks may import it' if _is_code(name) else 'it is beside a module of yours'}"
+        yield f"{name}: {'tasks may import it' if _is_code(name) else 'your code or an option names it'}"
     for name in _private_packages(plan):
         yield f"the package {name}, with its files: tasks need it, and it is not public"
 

@@ -18,6 +18,7 @@ file. A link that only a walk or a pattern finds leads to files that the user ma
 from __future__ import annotations
 
 import copy
+import fnmatch
 import os
 import re
 import stat
@@ -151,7 +152,10 @@ class Search:
         if named := self._existing(wanted.path):
             return [named.guessed(wanted.guess) if wanted.guess else named]
         if re.search(f"[*?[{ANY}{DIGITS}]", wanted.path):
-            return self._as_folder(list(self._matching(wanted.path.replace(os.sep, "/"))))
+            matches = list(self._matching(wanted.path.replace(os.sep, "/")))
+            if not wanted.guess and is_literal_pattern(wanted.path):
+                matches = [match._replace(is_guess=False) for match in matches]
+            return self._as_folder(matches)
         return self._with_stem(wanted.path)
 
     def _listed_as(self, wanted: Wanted) -> list[NamedPath]:
@@ -161,7 +165,12 @@ class Search:
             matches = [named] if self._is_input(named) else []
         else:
             matches = [each for each in self._spelled_as(wanted) if not self._leads_out(each.path, spelled)]
-        return [match.guessed(f"it matches {wanted.found_by}") for match in matches]
+        # os.listdir and os.walk have the pattern "*", and the task may skip most of their entries.
+        is_chosen = is_literal_pattern(wanted.found_by) and _is_specific(Path(wanted.found_by).name)
+        is_guess = not (is_chosen and fnmatch.fnmatch(Path(wanted.path).name, Path(wanted.found_by).name))
+        return [
+            match._replace(reason=f"it matches {wanted.found_by}", is_guess=is_guess) for match in matches
+        ]
 
     def with_old_outputs(self) -> Search:
         """Return a search that also finds the files which `outputs` matches, for code that reads them."""
@@ -209,6 +218,10 @@ class Search:
         if not named.is_folder:
             return set()
         return {name for name, path in files.items() if self._leads_out(path, spelled=named.path)}
+
+    def is_listed(self, path: Path) -> bool:
+        """Return whether the user has listed a file, or a folder that it is in."""
+        return any(path.is_relative_to(os.path.abspath(each)) for each in self._listed)  # noqa: PTH100
 
     def may_be_output(self, name: str) -> bool:
         """Return whether a task may have written a file. Its contents must then not decide what is sent."""
@@ -379,6 +392,11 @@ def endings_among(strings: Iterable[str]) -> set[str]:
     """Return the strings that may complete the name of a file, such as ".json" and "_mask.png"."""
     candidates = (_FIELD.split(string)[-1] for string in strings if _may_be_path(string))
     return set(filter(_ENDING.fullmatch, candidates))
+
+
+def is_literal_pattern(path: str) -> bool:
+    """Return whether a path has wildcards that the program has written, and no unknown parts."""
+    return bool(re.search(r"[*?[]", path)) and ANY not in path and DIGITS not in path
 
 
 def _doubt(named: NamedPath) -> tuple[bool, bool]:

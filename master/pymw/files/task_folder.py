@@ -56,6 +56,7 @@ _MAX_SEARCHED_BYTES = 1 << 20  # of a function or module; larger ones hold data
 _LOOKS_FOR_FILES = re.compile(
     rb"glob(?!al)|listdir|scandir|iterdir|walk|exists|is_?file|is_?dir|FileNotFoundError"
     rb"|\bopen\b|read_text|read_bytes|expanduser|\bhome\b|\b(access|l?stat|getsize|get[amc]time)\b"
+    rb"|\b(get_data|resources|pkg_resources)\b"
     rb"|abspath|realpath|cwd|\b(absolute|resolve|__file__|mkdtemp|mkstemp|subprocess|popen)\b"
 )
 # These open files with Python's functions, so tasks that use no other libraries keep the program's paths.

@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 
 from pymw import terminal
 from pymw.files import data_files, strings
-from pymw.files.search import NamedPath, Search, Wanted
+from pymw.files.search import NamedPath, Search, Wanted, is_literal_pattern
 from pymw.files.uses import reading
 from pymw.files.uses.reading import CallUses, FunctionUses
 from pymw.files.uses.record import INPUTS, OUTPUTS, Doubt, Kind, Use
@@ -175,6 +175,8 @@ def _wanted(uses: Iterable[Use], search: Search) -> set[Wanted]:
         if os.path.normpath(use.path).startswith(ANY) or not _is_input(use, search):
             continue
         guess = _LISTED if use.kind is Kind.LIST else _GUESSES[use.doubt]
+        if use.kind is Kind.LIST and use.doubt is not Doubt.CHOICE and is_literal_pattern(use.path):
+            guess = ""
         paths.add(Wanted(use.path, guess, use.found_by))
     return paths
 

@@ -476,6 +476,8 @@ class GenericInterface(Interface):
         if options.files:
             code = publishing.filtered(code, options, self._environments.warnings)
             self._announcer.announce(code, plan)
+        else:
+            code = publishing.without_unnamed_data(code, options)
         digest = code.write(path)
         self._written[path.name] = _Written(digest, {file.name for file in code.beside})
 

@@ -58,6 +58,8 @@ ModuleLike = str | PathLike[str] | ModuleType
 _MODULES, _FILES = "modules/", "files/"
 # A fact with the hash of `bound`, so that digests tell the values of a partial apart. Workers never get it.
 _BOUND = "bound"
+# A fact with a line for each package or file whose data travel although no code names them.
+ASKED_DATA = "asked-data"
 _CODING = "# -*- coding: utf-8 -*-\n"
 
 # Every bundle needs this codec. If `submit` imported it, Python could drop a Ctrl-C that comes just then.
@@ -359,6 +361,7 @@ class CodeBundle:
         needed.shipped.update((path, contents.module(path)) for path in contents.modules())
         needed.required.update(contents.requires)
         needed.compiled.update(filter(None, archive.facts.get("imports", "").split(",")))
+        needed.asked.update(filter(None, archive.facts.get(ASKED_DATA, "").split("\n")))
         names = sorted(names)
         needed.need(names)
         for name in names:  # a table among the arguments may need the module that has registered an accessor
@@ -561,6 +564,8 @@ def _pack(
     """Write a bundle's file, and return it as a CodeBundle without an identity. Raises FunctionError."""
     cloudpickle_version = cloudpickle.__version__ if form == bundle.PICKLE else None
     files, shipped = files.beside(needed.shipped)
+    if asked := sorted(name for name in needed.asked if any(map(partial(_is_below, name), shipped))):
+        files = replace(files, facts=files.facts | {ASKED_DATA: "\n".join(asked)})
     try:
         data = bundle.pack(
             form,
@@ -589,6 +594,10 @@ def _pack(
         large=files.large,
         sources=needed.sources,
     )
+
+
+def _is_below(top: str, name: str) -> bool:
+    return f"{name}/".startswith(f"{top}/")
 
 
 def _versions_for(source: str, needed: Modules) -> str:

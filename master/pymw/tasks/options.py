@@ -227,7 +227,7 @@ class Options:
         python: With portable, the versions of Python that may run the source, such as "2.7-3.12". By default,
             PyMW works them out from the source.
         modules: Modules to send or require, besides those that PyMW finds. Volunteers get all their
-            variables, and not only those that the task's code names.
+            variables and data files, and not only those that the task's code names.
         packages: Packages to send to volunteers, besides those that the task imports, such as "netCDF4".
         environment: A file that lists the task's packages, such as requirements.txt, uv.lock or
             environment.yml. By default, volunteers get the program's own packages. True does the same on

@@ -16,7 +16,7 @@ from pymw_packager import private_files
 from pymw_packager.interpreters import wheel_files
 from pymw_packager.interpreters.runtime import Prefix
 from pymw_packager.layers.distributions import Distribution, File
-from pymw_packager.private_files import secret_rules
+from pymw_packager.private_files import named_data, secret_rules
 
 # Files of a dist-info that describe this installation, not the package. `direct_url.json` may have a login.
 _OF_INSTALLERS = re.compile(
@@ -91,10 +91,10 @@ class Package:
         if isinstance(self.source, Distribution) and self.source.is_editable:
             files = self.source.files
             sources = (Path(file.path).read_bytes() for name, file in files.items() if name.endswith(".py"))
-            strings = private_files.strings_in(sources)
-            for name in filter(private_files.is_table, files):
-                if not private_files.is_named(name, strings) and name not in self.listed:
-                    reasons.setdefault(name, private_files.UNUSED_TABLE)
+            unnamed = named_data.unnamed(files, named_data.templates_in(tuple(sources)))
+            for name in unnamed.difference(self.listed):
+                if name.partition("/")[0] in self.source.tops:  # not its commands and .pth files
+                    reasons.setdefault(name, private_files.UNNAMED)
         return reasons
 
     def _verdicts(self) -> Iterator[tuple[str, str]]:

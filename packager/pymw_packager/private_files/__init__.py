@@ -4,8 +4,8 @@
     lab/keys/owner_key     one of PyMW's keys: stays, always                      own_keys.py
     lab/notes/             in .pymwignore: stays, always                          ignore_files.py
     lab/.env               a secret: stays, unless `files=` names this very file  secret_rules.py
-    lab/constants.csv      travels, if the code has "constants.csv" or "*.csv"
-    lab/patients.csv       a table that no code names: stays
+    lab/constants.csv      travels, if the code names it
+    lab/patients.json      a file that no code names: stays                       named_data.py
 
 Only packages that are proved to be public go around the gate.
 """
@@ -13,7 +13,7 @@ Only packages that are proved to be public go around the gate.
 import io
 import re
 from collections.abc import Iterable, Mapping
-from pathlib import Path, PurePosixPath
+from pathlib import Path
 from typing import IO
 
 from pymw_packager.downloads import without_passwords
@@ -24,12 +24,8 @@ OWN_KEY = "it has one of PyMW's keys"
 IGNORED = ignore_files.IGNORED
 IgnoreFileError = ignore_files.IgnoreFileError
 SECRET = "it may hold a secret"
-UNUSED_TABLE = "it is a table that the code does not name"
+UNNAMED = "the code does not name it"
 
-# The formats in which records about people are kept.
-_TABLES = frozenset(
-    ".csv .tsv .xls .xlsx .ods .parquet .feather .db .sqlite .sqlite3 .sav .dta .sas7bdat".split()  # noqa: SIM905
-)
 _TOKEN_IN_QUERY = re.compile(r"(?<=[?&])([\w-]*(token|key|secret|password|sig\w*))=[^&#\s]+", re.IGNORECASE)
 _SHOWN = 5  # files in a warning
 _STRING = re.compile(rb"""["']([^"'\n]{1,200})["']""")
@@ -90,33 +86,8 @@ def is_secret(name: str, head: bytes) -> bool:
     return secret_rules.by_name(name) or secret_rules.by_content(name, head)
 
 
-def is_table(name: str) -> bool:
-    """Return whether a file is a table or a database, also a compressed one."""
-    return not _TABLES.isdisjoint(PurePosixPath(name.lower()).suffixes)
-
-
-def is_named(name: str, strings: Iterable[str]) -> bool:
-    """Return whether code with these strings may open a file of its package.
-
-    A string may be the file's name, its name without the suffix, a pattern for its suffix such as "*.csv" or
-    "{kind}.csv", or one of the subfolders that it is in.
-    """
-    path = PurePosixPath(name)
-    words = {path.name, path.name.partition(".")[0]}
-    folders = set(path.parts[1:-1])
-    suffix = "".join(path.suffixes)
-    for string in strings:
-        parts = re.split(r"[/\\]", string.rstrip("/\\"))
-        last = parts[-1]
-        if last in words or last in folders or last == suffix:
-            return True
-        if re.search(r"[*?{%]", last) and (last.endswith(suffix) or not folders.isdisjoint(parts)):
-            return True
-    return False
-
-
 def strings_in(sources: Iterable[bytes]) -> set[str]:
-    """Return the short string literals of source files, for `is_named`."""
+    """Return the short string literals of source files."""
     return {text.decode("utf-8", "replace") for source in sources for text in _STRING.findall(source)}
 
 
@@ -132,6 +103,6 @@ def warning(reasons: Mapping[str, str]) -> str:
     if len(reasons) > _SHOWN:
         shown.append(counted(len(reasons) - _SHOWN, "more file"))
     message = f"volunteers don't get {', '.join(shown)}"
-    if {SECRET, UNUSED_TABLE}.isdisjoint(reasons.values()):
+    if {SECRET, UNNAMED}.isdisjoint(reasons.values()):
         return message
     return f"{message}. If the task needs such a file, name it in files="

@@ -8,7 +8,7 @@ import os
 import posixpath
 import sys
 
-from pymw_worker.files import file_watch
+from pymw_worker.files import file_watch, withheld
 from pymw_worker.files.path_strings import comparable, in_type_of
 
 _LISTING = ("listdir", "scandir")
@@ -61,6 +61,12 @@ class Replacements(object):
         if path_class:
             for name, prefix in (("glob", ""), ("rglob", "**/")):
                 self._replace(path_class, name, _globbing(getattr(path_class, name), prefix))
+        if os.path.isdir(withheld.FOLDER):
+            import pkgutil
+
+            get_data = getattr(pkgutil, "get_data", None)  # since Python 2.6
+            if get_data:
+                self._replace(pkgutil, "get_data", _getting_data(get_data))
         if with_programs and sys.platform != "wasi":
             import subprocess
 
@@ -303,6 +309,22 @@ def _globbing(search, prefix):
         return search(self, pattern, *more, **options)
 
     return glob
+
+
+def _getting_data(original):
+    """Return a pkgutil.get_data that shows a missing file to the Watch: loaders don't call our `open`."""
+
+    def get_data(package, resource):
+        try:
+            return original(package, resource)
+        except EnvironmentError:
+            error = sys.exc_info()[1]
+            if active and comparable(error.filename):
+                active[0].watch.use("open", comparable(error.filename), "r", error.errno)
+            raise
+
+    get_data.__module__, get_data.__qualname__ = "pkgutil", "get_data"  # for pickle
+    return get_data
 
 
 def _show_pattern(places, pattern):

@@ -19,6 +19,7 @@ import stat
 import sys
 
 from pymw_worker import names, text
+from pymw_worker.files import withheld
 
 MISSED = "pymw: not in the task's folder: "  # begins a line with a path that the task has not found
 MISMATCH = "pymw: the value has a path of this computer\n"  # a whole line
@@ -66,6 +67,7 @@ _REDIRECTING = (
 _OF_WORKER = ("pymw_worker.files.parcels", "pymw_worker.outputs", "pymw_worker.task_process.held_outputs")
 _GLOBBING = ("glob", "rglob", "_select_from")  # functions of pathlib
 _RESOLVING = ("resolve", "realpath")  # they test each part of a path, and tell their caller nothing
+_MAKING_FOLDERS = ("makedirs", "mkdir")
 _TESTING = ("exists", "isfile", "isdir", "is_file", "is_dir")  # they call os.stat, but don't tell the size
 _NOT_DATA = re.compile(r"\.pyc?\Z|(\A|/)(__pycache__|site-packages|dist-packages)(/|\Z)|\.(dist|egg)-info")
 _OF_KERNEL = ("/dev", "/proc", "/sys")
@@ -158,6 +160,8 @@ class Watch(object):
         self._user_homes = user_home and [user_home, slashed(os.path.realpath(user_home))]
         self.is_ending = False
         self._listdir, self._lstat = os.listdir, os.lstat
+        self._withheld = withheld.Lists(folder)
+        self._has_searched = False  # whether `glob` was called: not every way to search is replaced
         self._before = {}
         self._asked = {}  # whether the task has found a name in its folder
         self._written = {}  # kind and number, by name
@@ -189,7 +193,26 @@ class Watch(object):
             return
         if use in (_ASK, _LIST) and self._is_incidental(use, function, path, name):
             return
+        is_new = name not in self._before and name not in self._written  # sqlite3 creates what it lacks
         self._note_use(use, function, name, mode, error is None)
+        is_missed = is_new if use == UPDATED else error == errno.ENOENT
+        if use in (_READ, _ASK, _LIST, UPDATED) and (is_missed or use == _LIST or is_absolute(name)):
+            self._check_withheld(use, name)
+
+    def _check_withheld(self, use, name):
+        """Raise RuntimeError if the task has looked for a file that its program has kept back."""
+        kinds = list(withheld.KINDS)
+        if is_absolute(name):  # a rehearsal finds the program's own file there, but a volunteer would not
+            name, kinds = below(name, self._homes), [withheld.GUESSES]
+            if name is None or (use != _LIST and _exists(self._lstat, self._place(name))):
+                return
+        if name in self._removed or _is_from(_MAKING_FOLDERS):
+            return
+        if use == _LIST and (_asker()[0] == "pkgutil" or (self._has_searched and _is_from_glob())):
+            return  # pkgutil wants only modules, and `glob` has checked the pattern
+        if use in (_ASK, _LIST) and not self._is_from_program():
+            kinds.remove(withheld.GUESSES)  # libraries test for a file before they overwrite it
+        self._withheld.check_name(name, kinds)
 
     def _note_use(self, use, function, name, mode, is_found):
         """Note a use of a file that is the task's own doing."""
@@ -248,9 +271,13 @@ class Watch(object):
 
     def glob(self, pattern):
         """Note a search with a pattern."""
+        self._has_searched = True
         name = self._name(pattern)
         if name and not name.startswith("~/") and not is_absolute(name):
             _add(self._patterns, name)
+            self._withheld.check_pattern(name, withheld.KINDS)
+        elif name and below(name, self._homes):
+            self._withheld.check_pattern(below(name, self._homes), [withheld.GUESSES])
 
     def redirections(self, command):
         """Return the path and the mode, as for `use`, of each file that a line for the shell writes."""
@@ -549,6 +576,14 @@ def from_folder(path, folder):
     while not below(path, [folder]) and posixpath.dirname(folder) != folder:
         folder, steps = posixpath.dirname(folder), steps + "../"
     return steps + (below(path, [folder]) or ".")
+
+
+def _exists(lstat, path):
+    try:
+        lstat(path)
+    except EnvironmentError:
+        return False
+    return True
 
 
 def _state(lstat, path):

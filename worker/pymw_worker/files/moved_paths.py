@@ -17,7 +17,7 @@ import posixpath
 import re
 import sys
 
-from pymw_worker.files import file_watch, value_strings
+from pymw_worker.files import file_watch, value_strings, withheld
 from pymw_worker.files.file_watch import below, is_absolute, slashed
 
 _CHUNK = 1 << 20  # bytes
@@ -104,6 +104,7 @@ class Paths(object):
 
     def around(self, function):
         """Return a function that calls this one with the task's paths, and returns the program's."""
+        of_loading = len(withheld.refusals)  # these concern all calls
 
         def call(*args, **kwargs):
             folder = self._places.folder()
@@ -112,7 +113,11 @@ class Paths(object):
             self._unopened.update(self._suspects or ())
             if self._moves or self._may_have_suspects((args, kwargs)):
                 args, kwargs = value_strings.replaced((args, kwargs), self._place_of_argument)
-            return self._restored_value(function(*args, **kwargs), folder)
+            del withheld.refusals[of_loading:]
+            value = function(*args, **kwargs)
+            if withheld.refusals:  # it has caught the exception, so its value is not the program's
+                raise RuntimeError(withheld.refusals[0])
+            return self._restored_value(value, folder)
 
         return call
 

@@ -362,8 +362,18 @@ class Differences:
 
     def _named_by(self, task: Task) -> Named:
         with suppress(Exception):  # the program may be changing the variables that it reads
-            return self._named.of(task, self._workers.on_volunteers)
+            named = self._named.of(task, self._workers.on_volunteers)
+            return _without_unsent(named, task) if task.options.sends_named_files else named
         return Named()
+
+
+def _without_unsent(named: Named, task: Task) -> Named:
+    """Return what a call names, without the files that `files=True` has only guessed and has not sent."""
+    inputs = inputs_of(task)
+    names = {path: relative_name(str(path)) for path in named.inside if path.is_file()}
+    unsent = [path for path, name in names.items() if name and name not in inputs]
+    inside = tuple(path for path in named.inside if path not in unsent)
+    return named._replace(inside=inside)
 
 
 def _left_behind(report: FileReport, wanted: set[str], lacking: list[Path]) -> list[str]:

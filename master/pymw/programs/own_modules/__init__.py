@@ -17,6 +17,7 @@ What is sent of them:
     module_files.py     reads the files of a module or package
 What a worker's import makes of them, so that graph/ can send the difference:
     import_hook.py      notices when the program imports one
+    read_by_import.py   notes the data files that such an import opens
     imported.py         keeps a snapshot of the module as it was then
 
 code_files.py adds the lines of these modules to the tracebacks that come back.

@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING
 
 from pymw_packager.layers import importers
 
-from pymw.programs.own_modules import replaced
+from pymw.programs.own_modules import read_by_import, replaced
 from pymw.programs.own_modules.own_files import is_installed_library, may_be_own
 
 if TYPE_CHECKING:
@@ -121,7 +121,11 @@ def _execute_and_take_snapshot(loader: SourceFileLoader, module: ModuleType) -> 
         source = loader.get_data(loader.path)  # now: the file may be edited while the module runs
     except OSError:  # the loader reports the error
         source = None
-    loader.exec_module(module)
+    if module.__package__:
+        with read_by_import.noting:
+            loader.exec_module(module)
+    else:
+        loader.exec_module(module)
     if source is not None:
         from pymw.programs.own_modules import imported  # noqa: PLC0415
 

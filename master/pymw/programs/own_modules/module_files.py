@@ -5,7 +5,8 @@
     def load(name):
         return importlib.import_module(name, "models")
 
-A package may read data files and import modules by computed names, so its whole folder is sent.
+A package may read data files and import modules by computed names, so its whole folder is bundled.
+files/package_data.py says which of its data files stay on this computer.
 """
 
 from __future__ import annotations

@@ -27,6 +27,7 @@ from pymw_packager.wasi.facts import PACKAGES as WASI_PACKAGES
 from pymw.errors import FunctionError
 from pymw.programs.own_modules import module_files, module_origin, source_imports
 from pymw.programs.own_modules.module_origin import Origin, Owner, top_of
+from pymw.programs.own_modules.named_modules import FoundModule
 from pymw.programs.own_modules.source_imports import Import
 from pymw.programs.own_modules.sources import Sources
 
@@ -106,6 +107,7 @@ class Modules:
         followed: The sent modules whose own imports have been followed, and whether each is always imported.
             A package is sent as a whole, but not all of it is imported.
         compiled: Extension modules of the standard library that may be imported, but that some Pythons lack.
+        asked: The paths in the task's folder of the modules that the user has named, with all their data.
         sources: Where the user's files among `shipped` were read.
     """
 
@@ -115,6 +117,7 @@ class Modules:
         self.required: set[str] = set()
         self.followed: dict[str, bool] = {}
         self.compiled: set[str] = set()
+        self.asked: set[str] = set()
         self.sources = Sources()
         self._sends_installed = sends_installed
         self._user_paths: dict[str, Path] = {}  # of the modules that the user has named by their paths
@@ -130,8 +133,12 @@ class Modules:
             module = module.__name__
         path = Path(fspath(module))
         if isinstance(module, str) and path.suffix != ".py" and len(path.parts) == 1:
-            return self._add_by_name(module)
-        return self._add_by_path(path.resolve())
+            name = self._add_by_name(module)
+        else:
+            name = self._add_by_path(path.resolve())
+        if not isinstance(module, FoundModule):
+            self.asked.add(name.replace(".", "/"))
+        return name
 
     def _add_by_name(self, name: str) -> str:
         origin = module_origin.origin_of(name)

@@ -1,0 +1,150 @@
+"""Of an own package's data files, volunteers get only those that are named or asked for."""
+
+import importlib
+import random
+import sys
+from pathlib import Path
+
+import pymw
+import pytest
+from pymw.files import publishing
+from pymw.programs import code_bundle
+from pymw.tasks.options import Options
+from pymw_packager.private_files import named_data
+from pymw_worker.files import withheld
+
+SOON = 120  # seconds, on a busy machine
+FILES = "units.json patients.json run_1.npy notes.txt tables/a.csv tables/b.json libs/libm.so.6"
+
+
+@pytest.mark.parametrize(
+    ("source", "named"),
+    [
+        ("open(HERE / 'units.json')", "units.json"),
+        ("open(os.path.join(os.path.dirname(__file__), 'tables', 'a.csv'))", "tables/a.csv"),
+        ("open('results/units.json')", ""),
+        ("Path(__file__).with_name('units.json')", "units.json"),
+        ("resources.files('lab').joinpath('units.json')", "units.json"),
+        ("pkgutil.get_data(__name__, 'tables/a.csv')", "tables/a.csv"),
+        ("HERE.glob('*.json')", "units.json patients.json"),
+        ("DATA = HERE / 'tables'\nDATA.glob('*.json')", "tables/b.json"),
+        ("glob.glob(f'{HERE}/tables/*')", "tables/a.csv tables/b.json"),
+        ("HERE.rglob('*.csv')", "tables/a.csv"),
+        ("folder.glob('*.json')", ""),
+        ("np.load(HERE / ('run_%d.npy' % seed))", "run_1.npy"),
+        ("def load(name): return open(HERE / f'{name}.json')\nload('units')", "units.json"),
+        ("open(f'{seed}.json', 'w').write(row['patients'])", ""),
+        ("open(HERE / 'tables' / f'{name}.csv')", "tables/a.csv"),
+        ("DATA = HERE / 'tables'\nopen(DATA / name), print(DATA)", ""),
+        ("os.listdir(HERE / 'tables')", "tables/a.csv tables/b.json"),
+        ("(resources.files('lab') / 'tables').iterdir()", "tables/a.csv tables/b.json"),
+        ("os.listdir(HERE), row['tables'], row['patients'], name.endswith('.json'), f'p{x}'", ""),
+        ("'''notes.txt'''  # 'patients.json'\nif __name__ == '__main__': open('units.json')", ""),
+    ],
+)
+def test_the_files_that_code_names(source, named):
+    names = ["lab/__init__.py", *(f"lab/{name}" for name in FILES.split())]
+    templates = named_data.templates_in((f"HERE = Path(__file__).parent\n{source}".encode(),))
+    sent = set(names[1:-1]) - named_data.unnamed(names, templates)
+    assert sent == {f"lab/{name}" for name in named.split()}
+
+
+def test_a_search_is_refused_whenever_it_would_find_a_withheld_file(tmp_path):
+    names = ["lab/a.json", "lab/b.txt", "lab/x/a.txt", "lab/x/y/b.json", "lab/x/plain"]
+    for name in names:
+        (tmp_path / "program" / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / "program" / name).touch()
+    (tmp_path / withheld.FOLDER).mkdir(parents=True)
+    allowed = 0
+    for seed in range(300):
+        chance = random.Random(seed)
+        kept = chance.sample(names, chance.randint(1, 2))
+        folder = chance.choice(["lab", "lab/x", "lab/*", "lab/**", "*/x", "lab/x/y"])
+        pattern = f"{folder}/{chance.choice(['*', '*.json', 'a*.txt', '?.txt', 'b*', 'y*'])}"
+        (tmp_path / withheld.FOLDER / "list").write_bytes(withheld.pack(withheld.GUESSES, kept, [pattern]))
+        try:
+            withheld.Lists(str(tmp_path)).check_pattern(pattern, withheld.KINDS)
+        except RuntimeError:
+            withheld.refusals.clear()
+            continue
+        allowed += 1
+        for found in (tmp_path / "program").glob(pattern):
+            assert not any((tmp_path / "program" / name).is_relative_to(found) for name in kept), seed
+    assert allowed > 100
+
+
+SOURCE = """
+import glob, os, pkgutil
+from importlib import resources
+from pathlib import Path
+
+HERE = Path(__file__).parent
+AT_IMPORT = (HERE / (HERE / "index.txt").read_text()).read_text()
+
+def ordinary():
+    modules = [module.name for module in pkgutil.iter_modules(__path__)]
+    runs = [path.name for path in HERE.glob("run_*.json")]
+    return AT_IMPORT, pkgutil.get_data(__name__, "units.json"), modules, runs, (HERE / "absent").exists()
+
+def caught(name):
+    try:
+        return (HERE / name).read_text()
+    except Exception:
+        return None
+
+LOOKUPS = {
+    "open": lambda name: (HERE / name).read_text(),
+    "exists": lambda name: os.path.exists(HERE / name),
+    "resources": lambda name: resources.files(__name__).joinpath(name).is_file(),
+    "get_data": lambda name: pkgutil.get_data(__name__, name),
+    "glob": lambda name: len(glob.glob(f"{HERE}/{name[0]}*{name[-5:]}")),
+    "listdir": lambda name: name in os.listdir(HERE),
+    "caught": caught,
+}
+
+def look(how, name):
+    return LOOKUPS[how](name)
+"""
+
+
+@pytest.fixture
+def lab(tmp_path, monkeypatch):
+    texts = {"__init__.py": SOURCE, "index.txt": "listed.dat", "prepare.py": "open('patients.json')"}
+    texts |= {"listed.dat": "1", "units.json": "2", "run_1.json": "3", "patients.json": "PRIVATE"}
+    (tmp_path / "data_lab").mkdir()
+    for name, text in texts.items():
+        (tmp_path / "data_lab" / name).write_text(text)
+    monkeypatch.syspath_prepend(tmp_path)
+    monkeypatch.chdir(tmp_path)
+    yield importlib.import_module("data_lab")
+    del sys.modules["data_lab"]
+
+
+def test_an_unnamed_file_leaves_only_if_an_option_asks_for_it(lab):
+    def public(**options):
+        code = code_bundle.pickled(lab.ordinary, modules=options.get("modules", ())).with_modules(["json"])
+        return publishing.without_unnamed_data(code, Options(**options)).data
+
+    assert b"PRIVATE" not in public()
+    assert b"PRIVATE" in public(modules=["data_lab"])
+    assert b"PRIVATE" in public(files=["data_lab/pat*.json"])
+
+
+@pytest.mark.slow
+def test_a_task_that_looks_for_an_unnamed_file_fails_and_names_the_option(lab):
+    calls = [(how, "patients.json") for how in lab.LOOKUPS]
+    values = [lab.look(*call) for call in calls]
+    with pymw.Master("generic", max_workers=1) as master:
+        assert master.submit(lab.ordinary).result(SOON) == lab.ordinary()
+        *errors, last = master.starmap(lab.look, [*calls, ("exists", "absent")], chunksize=9, errors="return")
+        assert last is False
+        assert ["modules=['data_lab']" in str(error) for error in errors] == [True] * len(calls)
+        for options in ({"modules": ["data_lab"]}, {"files": ["data_lab/patients.json"]}):
+            assert master.options(**options).starmap(lab.look, calls, chunksize=len(calls)) == values
+
+        def read(path):
+            return Path(path).read_text(), lab.AT_IMPORT
+
+        assert master.options(files=True).submit(read, "data_lab/patients.json").result(SOON)[0] == "PRIVATE"
+    with pymw.Master(1) as master:
+        assert master.starmap(lab.look, calls) == values

@@ -7,6 +7,7 @@ const Search = @import("find/search.zig");
 const retire = @import("unpack/retire.zig");
 const Context = @import("context.zig").Context;
 const messages = @import("messages.zig");
+const stand_in = @import("slot/stand_in.zig");
 const start_worker = @import("start_worker.zig");
 const is_windows = @import("os/system.zig").is_windows;
 const isUnderClient = @import("context.zig").isUnderClient;
@@ -29,6 +30,7 @@ pub export const boinc_api_version: [*:0]const u8 = "API_VERSION_7.20.0";
 
 fn launch(arena: std.mem.Allocator, arguments: []const []const u8) noreturn {
     std.mem.doNotOptimizeAway(&boinc_api_version);
+    if (is_windows) stand_in.serveAsGoBetween(arena, arguments);
     if (is_windows) tenancy.serveAsHelper(arena, arguments);
     failure.noteSlot(arena);
     const context = Context.read(arena, arguments) catch |err| failure.fail(arena, err);

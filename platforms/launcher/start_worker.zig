@@ -4,6 +4,7 @@ const choice = @import("find/choice.zig");
 const messages = @import("messages.zig");
 const Context = @import("context.zig").Context;
 const isUnderClient = @import("context.zig").isUnderClient;
+const stand_in = @import("slot/stand_in.zig");
 const system = @import("os/system.zig");
 
 /// `python ARCHIVE.zip` would need Python 2.6; this works in 2.5.
@@ -35,7 +36,11 @@ pub fn worker(context: Context, python: choice.Python) !noreturn {
         if (context.config.revoked) |ids| &.{ "--revoked", ids } else &.{},
         context.arguments.worker,
     });
-    return switch (system.process.replace(context.arena, python.path, arguments, python.origin)) {
+    const refusal = if (system.is_windows and isUnderClient(context.arena))
+        stand_in.replace(context.arena, context.own, python.path, arguments)
+    else
+        system.process.replace(context.arena, python.path, arguments, python.origin);
+    return switch (refusal) {
         error.OutOfMemory => error.OutOfMemory,
         error.TooLarge => messages.because(error.Unusable, "failed to start the worker: its command line is too long", .{}),
         else => messages.because(error.Refused, "{s}", .{system.files.cause(context.arena)}),

@@ -55,7 +55,7 @@ def test_the_payload_s_python_supervises_where_there_is_no_other(native: Applica
     facts = native.started()
     assert facts is not None, done.stderr
     assert facts["argv"] == ["-c", "--runtime", str(native.runtime() / PROGRAM)]
-    assert "PYMW_SUBREAPER" not in facts["environment"], "a task in a runtime is not a fork"
+    assert "PYTHONHASHSEED" not in facts["environment"], "a task in a runtime is not a fork"
 
 
 # Hides the Pythons of the usual folders.

@@ -113,17 +113,31 @@ def kill_the_launcher(client: Any, command: list[str]) -> dict[str, Any]:
 
 
 def kill_all(client: Any, command: list[str]) -> dict[str, Any]:
-    """Kill the main program and then its descendants, as a client does if <abort/> is not obeyed."""
+    """Kill the main program and then all else that a client knows, as it does if <abort/> is not obeyed."""
     process = client.start(command)
     wait_for_progress(client)
-    parents = {pid: parent for pid, (_, parent) in processes().items()}
-    victims = [process.pid]
-    for victim in victims:
-        victims += [pid for pid, parent in parents.items() if parent == victim]
-    for victim in victims:
+    for victim in [process.pid, client.other_pid, *descendants(process.pid)]:
         with contextlib.suppress(OSError):  # it has ended with the main program
             os.kill(victim, 194)
     return {"exit": process.wait()}
+
+
+def quit_and_note_ids(client: Any, command: list[str]) -> dict[str, Any]:
+    """Make the application quit; return the ids that a client counts, and those that it would kill later."""
+    process = client.start(command)
+    wait_for_progress(client)
+    counted = [client.other_pid, *descendants(client.other_pid)]
+    uncounted = [pid for pid in others() if pid not in counted]
+    noted = descendants(process.pid)
+    client.send("<quit/>")
+    status = finish(client, process)
+    client.receive()
+    return {
+        "exit": status,
+        "uncounted": uncounted,
+        "stale": [*noted, client.other_pid],
+        "left": list(others()),
+    }
 
 
 def kill_the_worker(client: Any, command: list[str]) -> dict[str, Any]:
@@ -210,6 +224,14 @@ def others() -> dict[int, int]:
     return pythons
 
 
+def descendants(ancestor: int) -> list[int]:
+    parents = {pid: parent for pid, (_, parent) in processes().items()}
+    found = [ancestor]
+    for each in found:
+        found += [pid for pid, parent in parents.items() if parent == each]
+    return found[1:]
+
+
 def processes() -> dict[int, tuple[bytes, int]]:
     """The name and the parent of each process."""
     kernel: Any = ctypes.windll.kernel32  # type: ignore[attr-defined,unused-ignore]
@@ -249,6 +271,7 @@ SCENARIOS: tuple[Callable[[Any, list[str]], dict[str, Any]], ...] = (
     abort,
     kill_the_launcher,
     kill_all,
+    quit_and_note_ids,
     kill_the_worker,
     kill_the_task,
     throttle,

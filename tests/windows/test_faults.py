@@ -5,6 +5,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from pymw_worker.boinc import other_pid
 from pymw_worker.boinc.exit_codes import true_status
 from pymw_worker.formats import outcome
 
@@ -23,6 +24,7 @@ PLAYS = {
     "abort": Play("abort", old_tasks.litter, (ODD_NAMES, 1000)),
     "kill launcher": Play("kill_the_launcher", jobs.count, (1000, 0.1)),
     "kill all": Play("kill_all", old_tasks.litter, (ODD_NAMES, 1000)),
+    "ids": Play("quit_and_note_ids", jobs.count, (1000, 0.1)),
     "odd names": Play("quit_and_start_again", old_tasks.litter, (ODD_NAMES, 30, True)),
     "exit 7": Play("run", jobs.vanish, (7,)),
     "crash": Play("run", hard_tasks.crash),
@@ -200,3 +202,8 @@ def test_no_process_outlives_a_launcher_that_is_killed(windows: FakeVolunteer) -
     seen = windows.seen("kill launcher")
     assert len(seen["running"]) >= 2, "the worker's two processes"
     assert seen["left"] == []
+
+
+@pytest.mark.fault("other processes get the ids of a job that has quit")
+def test_the_client_counts_all_processes_and_keeps_no_id_of_them(windows: FakeVolunteer) -> None:
+    assert windows.seen("ids") == {"exit": 0, "uncounted": [], "stale": [other_pid.NOBODY], "left": []}

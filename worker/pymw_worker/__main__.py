@@ -6,7 +6,7 @@ import sys
 
 from pymw_worker import names
 from pymw_worker.boinc import client as clients
-from pymw_worker.boinc import exit_codes
+from pymw_worker.boinc import exit_codes, other_pid
 from pymw_worker.boinc.slot import LOCK_POSTPONED, LOCK_TIMEOUT, Slot, SlotLost
 from pymw_worker.errors import Unloadable
 from pymw_worker.stay import invitation as invitations
@@ -61,8 +61,9 @@ def main(python=None, loaded=None):
 
         serve.start()
     interruption = Interruption()
+    folder = os.getcwd()
     try:
-        slot = Slot(os.getcwd())
+        slot = Slot(folder)
         code = _leave_stand_in(slot)
         if code is None:
             code = run(slot, task_options, interruption, python=python, loaded=loaded)
@@ -72,6 +73,8 @@ def main(python=None, loaded=None):
         code = _exit_after(interruption.signal)
     except KeyboardInterrupt:  # before the signal handlers were installed
         code = _exit_after(signal.SIGINT)
+    if os.name == "nt":  # on Unix the holder does that
+        other_pid.withdraw_own(other_pid.status_channel(folder))
     os._exit(code)  # stderr is already flushed; sys.exit would waste time on cleaning up each module
 
 

@@ -105,6 +105,3 @@ BATCH_JOB = "job"
 
 # The copies of wrappers/command.py in stored bundles read this. Without it, a kill for memory fails the call.
 GIVES_KILLS_BACK = True
-
-# Environment variable of the worker: its process id, if the launcher has made it the reaper of orphans.
-SUBREAPER_VARIABLE = "PYMW_SUBREAPER"

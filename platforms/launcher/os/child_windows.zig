@@ -12,31 +12,43 @@ const Allocator = std.mem.Allocator;
 /// Runs another program in this one's place: waits for it and ends with its exit status. Returns only if it can't
 /// be started.
 pub fn replace(arena: Allocator, program: []const u8, arguments: []const []const u8, _: Origin) files.Error {
-    const child = try start(arena, program, arguments, .{
-        .input = try inherited(w.std_input, w.read_access),
-        .output = try inherited(w.std_output, w.write_access),
-        .err = try inherited(w.std_error, w.write_access),
-    });
+    const child = try start(arena, program, arguments, try ownStreams(.with_console));
     _ = w.ResumeThread(child.thread);
     // Ctrl-C goes to the child as well, which decides what to do.
     _ = w.SetConsoleCtrlHandler(&ignoreInterrupt, 1);
-    _ = w.WaitForSingleObject(child.process, w.infinite);
+    process.exit(awaitStatus(child.process));
+}
+
+/// Waits for a process to end, and returns its exit status.
+pub fn awaitStatus(other: w.Handle) u32 {
+    _ = w.WaitForSingleObject(other, w.infinite);
     var status: u32 = 1;
-    _ = w.GetExitCodeProcess(child.process, &status);
-    process.exit(status);
+    _ = w.GetExitCodeProcess(other, &status);
+    return status;
 }
 
 fn ignoreInterrupt(event: u32) callconv(.winapi) w.Bool {
     return if (event <= 1) 1 else 0;
 }
 
-/// One of our standard handles so that a child gets it, or nothing at all (NUL) if we have none.
-fn inherited(which: u32, access: u32) files.Error!w.Handle {
-    if (process.standard(which)) |handle| {
-        _ = w.SetHandleInformation(handle, 1, 1);
-        return handle;
-    }
-    return nothing(access);
+/// Whether a child shares our console. If not, it cannot use that console's handles.
+const Console = enum { with_console, without_console };
+
+/// Our standard handles, for a child.
+pub fn ownStreams(console: Console) files.Error!Streams {
+    return .{
+        .input = try inherited(w.std_input, w.read_access, console),
+        .output = try inherited(w.std_output, w.write_access, console),
+        .err = try inherited(w.std_error, w.write_access, console),
+    };
+}
+
+/// One of our standard handles so that a child gets it, or nothing at all (NUL) if we have none that it can use.
+fn inherited(which: u32, access: u32, console: Console) files.Error!w.Handle {
+    const handle = process.standard(which) orelse return nothing(access);
+    if (console == .without_console and w.GetFileType(handle) == w.file_type_char) return nothing(access);
+    _ = w.SetHandleInformation(handle, 1, 1);
+    return handle;
 }
 
 fn nothing(access: u32) files.Error!w.Handle {
@@ -49,15 +61,18 @@ const Child = struct { process: w.Handle, thread: w.Handle, id: u32 };
 
 const Streams = struct { input: w.Handle, output: w.Handle, err: w.Handle };
 
-var has_entered_job = false;
+/// Null until this process has tried to enter a job.
+var is_in_job: ?bool = null;
 
 /// Puts this process into a job, and so every one that it starts, from its first moment on: at no time could
 /// only the launcher be killed. No other process has the handle: it closes only when the launcher ends.
-fn enterJob() void {
-    if (has_entered_job) return;
-    has_entered_job = true;
-    if (jobOf(w.GetCurrentProcess()) != null) return;
+/// Returns whether it is in that job.
+pub fn enterJob() bool {
+    if (is_in_job) |known| return known;
+    is_in_job = jobOf(w.GetCurrentProcess()) != null;
+    if (is_in_job.?) return true;
     messages.say("Python runs outside a job object (error {d}); it may outlive the launcher", .{w.GetLastError()});
+    return false;
 }
 
 /// A new job, which a process is put into. Before Windows 8 one that is in a job already can't be.
@@ -72,7 +87,7 @@ fn jobOf(member: w.Handle) ?w.Handle {
 
 /// A process that waits to be resumed.
 fn start(arena: Allocator, program: []const u8, arguments: []const []const u8, streams: Streams) files.Error!Child {
-    enterJob();
+    _ = enterJob();
     return create(arena, program, arguments, streams, w.create_suspended);
 }
 
@@ -89,7 +104,8 @@ pub fn startApart(arena: Allocator, program: []const u8, argument: []const u8, i
     return child;
 }
 
-fn create(arena: Allocator, program: []const u8, arguments: []const []const u8, streams: Streams, flags: u32) files.Error!Child {
+/// `flags` are those of CreateProcess.
+pub fn create(arena: Allocator, program: []const u8, arguments: []const []const u8, streams: Streams, flags: u32) files.Error!Child {
     const path = std.unicode.wtf8ToWtf16LeAllocZ(arena, process.pathArgument(program)) catch return error.Failed;
     const line = try command_line.join(arena, program, arguments);
     var startup: w.StartupInfo = .{ .input = streams.input, .output = streams.output, .err = streams.err };

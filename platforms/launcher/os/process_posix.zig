@@ -268,11 +268,6 @@ pub fn prepareToFork(arena: Allocator) error{OutOfMemory}!bool {
     try set("PYTHONIOENCODING", "utf-8:backslashreplace");
     try set("PYTHONUTF8", "1");
     try set("PYTHONDONTWRITEBYTECODE", "1");
-    // What a task leaves behind becomes a child of this process. The worker could do so itself, by a module that takes
-    // longer to import than a short task takes.
-    if (builtin.os.tag == .linux and c.prctl(@backingInt(std.os.linux.PR.SET_CHILD_SUBREAPER), @as(c_ulong, 1)) == 0) {
-        try set("PYMW_SUBREAPER", try std.fmt.allocPrintSentinel(arena, "{d}", .{id()}, 0));
-    }
     return true;
 }
 

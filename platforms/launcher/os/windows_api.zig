@@ -20,6 +20,7 @@ pub const delete_access: u32 = 0x0001_0000;
 pub const write_attributes_access: u32 = 0x0000_0100;
 pub const append_access: u32 = 0x0000_0004 | 0x0010_0000; // FILE_APPEND_DATA | SYNCHRONIZE
 pub const terminate_and_wait_access: u32 = 0x0000_0001 | 0x0010_0000; // PROCESS_TERMINATE | SYNCHRONIZE
+pub const resume_and_wait_access: u32 = 0x0000_0800 | 0x0000_0400 | 0x0010_0000; // PROCESS_SUSPEND_RESUME | PROCESS_QUERY_INFORMATION | SYNCHRONIZE
 pub const share_all: u32 = 7;
 pub const share_delete: u32 = 4;
 pub const create_new: u32 = 1;
@@ -223,6 +224,7 @@ pub extern "kernel32" fn FormatMessageW(
     size: u32,
     arguments: ?*anyopaque,
 ) callconv(win) u32;
+pub extern "kernel32" fn FreeConsole() callconv(win) Bool;
 pub extern "kernel32" fn GetCommandLineW() callconv(win) [*:0]const u16;
 pub extern "kernel32" fn GetCurrentProcess() callconv(win) Handle;
 pub extern "kernel32" fn GetCurrentProcessId() callconv(win) u32;
@@ -298,6 +300,7 @@ pub extern "kernel32" fn SetConsoleCtrlHandler(
     add: Bool,
 ) callconv(win) Bool;
 pub extern "kernel32" fn SetEndOfFile(file: Handle) callconv(win) Bool;
+pub extern "kernel32" fn SetEnvironmentVariableW(name: [*:0]const u16, value: ?[*:0]const u16) callconv(win) Bool;
 pub extern "kernel32" fn SetErrorMode(mode: u32) callconv(win) u32;
 pub extern "kernel32" fn SetFileAttributesW(path: [*:0]const u16, attributes: u32) callconv(win) Bool;
 pub extern "kernel32" fn SetFileTime(
@@ -422,6 +425,7 @@ pub extern "advapi32" fn RegSetValueExW(
     size: u32,
 ) callconv(win) i32;
 pub extern "advapi32" fn SetFileSecurityW(path: [*:0]const u16, what: u32, descriptor: *anyopaque) callconv(win) Bool;
+pub extern "ntdll" fn NtResumeProcess(process: Handle) callconv(win) i32;
 pub extern "ntdll" fn RtlNtStatusToDosError(status: u32) callconv(win) u32;
 pub extern "ntdll" fn NtQuerySystemInformation(
     class: u32,

@@ -11,7 +11,7 @@ client that reads at the same moment cannot see a mixture of the two.
 import os
 import re
 
-from pymw_worker.boinc import channels
+from pymw_worker.boinc import channels, init_data, shared_memory
 from pymw_worker.system import durable
 
 NOBODY = 2**31 - 1  # not 0 or -1, with which the client would kill whole groups of processes
@@ -35,6 +35,22 @@ def named(status):
 def withdraw(status):
     """Send the last report of the Channel `status` again, without the id that it has named."""
     status.send_again(_SPOILED)
+
+
+def withdraw_own(status):
+    """Withdraw this process's id if it is named in `status`, a Channel or None; return whether it was."""
+    is_named = status is not None and named(status) == os.getpid()
+    if is_named:
+        withdraw(status)
+    return is_named
+
+
+def status_channel(folder):
+    """Return the Channel of the reports of the job in a slot folder; None if there is no shared memory."""
+    try:
+        return channels.Channel(shared_memory.attach(folder, init_data.known(folder)), channels.STATUS)
+    except shared_memory.NoSharedMemory:
+        return None
 
 
 def named_in(folder):

@@ -24,10 +24,9 @@ import signal
 import sys
 import time
 
-from pymw_worker import names
-from pymw_worker.boinc import channels, init_data, other_pid, shared_memory
+from pymw_worker.boinc import other_pid
 from pymw_worker.boinc.on_posix import exists
-from pymw_worker.posix import descriptors, process
+from pymw_worker.posix import descriptors
 from pymw_worker.system import ancestors
 from pymw_worker.system.clock import Deadline
 
@@ -48,8 +47,6 @@ def begin(folder):
 
     Call it before any threads. Raises EnvironmentError, in the calling process, if the system refuses.
     """
-    if os.environ.pop(names.SUBREAPER_VARIABLE, None):
-        process.adopt_orphans(False)  # or the holder would become a child of this process
     starter = os.getppid()
     pipes = _Pipes()
     try:
@@ -113,7 +110,7 @@ def _stand_in(folder, starter, go_between, pipes):
     """End as the worker does. Raises OSError if there is no worker."""
     pipes.keep_only(pipes.signals_out, pipes.ending_in, pipes.starter_out)
     _uninterrupted(os.waitpid, go_between, 0)
-    status = _status_channel(folder)
+    status = other_pid.status_channel(folder)
     for number in _PASSED_ON:
         if signal.getsignal(number) != signal.SIG_IGN:
             signal.signal(number, lambda received, frame: _tell(pipes.signals_out, chr(received)))
@@ -148,12 +145,10 @@ def _hold(folder, starter, worker, pipes):
     for number in _PASSED_ON:
         signal.signal(number, signal.SIG_IGN)
     descriptors.close_all_but(pipes.signals_in, pipes.ending_out, pipes.worker_in)
-    status = _status_channel(folder)
+    status = other_pid.status_channel(folder)
     os.chdir("/")
     ending = _await_worker(worker, pipes)
-    is_named = status is not None and other_pid.named(status) == os.getpid()
-    if is_named:
-        other_pid.withdraw(status)
+    is_named = other_pid.withdraw_own(status)
     if os.WIFSIGNALED(ending):
         _tell(pipes.ending_out, "%s %d" % (_SIGNALED, os.WTERMSIG(ending)))
     else:
@@ -176,14 +171,6 @@ def _await_worker(worker, pipes):
                 break
             os.kill(worker, ord(number))
     return os.waitpid(worker, 0)[1]
-
-
-def _status_channel(folder):
-    """Return the Channel of the worker's reports; None if there is no shared memory."""
-    try:
-        return channels.Channel(shared_memory.attach(folder, init_data.known(folder)), channels.STATUS)
-    except shared_memory.NoSharedMemory:
-        return None
 
 
 def _tell(descriptor, text):

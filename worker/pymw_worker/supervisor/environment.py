@@ -34,7 +34,7 @@ _OF_DRIVERS = tuple(
         "LD_LIBRARY_PATH= DYLD_LIBRARY_PATH="
     ).split()
 )
-_NEVER_INHERITED = (names.SUBREAPER_VARIABLE, names.PERMISSION_VARIABLE, names.UNCONFINED_VARIABLE)
+_NEVER_INHERITED = (names.PERMISSION_VARIABLE, names.UNCONFINED_VARIABLE)
 _PROXIES = ("HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY", "NO_PROXY")
 
 # The same on all volunteers' computers. The sandbox hides git's settings, and a user may have no name.

@@ -30,6 +30,8 @@ def starter():
 
 def holder():
     """Return the id of the process that the client should count; None without a stand-in."""
+    if os.name == "nt":  # the launcher is the stand-in, and its handle keeps this id in use
+        return os.getpid()
     return _noted.get("holder")
 
 

@@ -95,6 +95,7 @@ def test_a_project_is_upgraded_while_a_client_computes(layout, tmp_path, boinc_c
             lambda: len(rows(layout, "SELECT 1 FROM workunit")) == 5, "the new jobs", 240, said.read_text
         )
         assert rows(layout, "SELECT name FROM workunit WHERE error_mask = 0 ORDER BY id")[:3] == queued
+        assert rows(layout, "SELECT canonical FROM workunit ORDER BY id")[0] == (None,), "it still runs"
         hold.unlink()
         printed = program.communicate(timeout=240)[0].decode().splitlines()
 

@@ -53,7 +53,7 @@ class Limits:
 def as_stock_server(site, limits):
     """Yield a URL at which an embedded project looks like a stock server with these limits."""
     facts = httpx.get(f"{site.url}pymw.json", trust_env=False, verify=False).json()
-    facts |= {"agreements": [], "messages": False, "targets": []}
+    facts |= {"agreements": [], "targets": []}
 
     def intercept(request):
         if request == b"/pymw.json":

@@ -15,6 +15,7 @@ from pymw.boinc.protocol.markup import block, element
 from pymw.boinc.remote.account_key import AccountKey
 from pymw.boinc.remote.http import HttpClient
 from pymw.boinc.remote.rpc import Rpc
+from pymw_packager.releases import CURRENT
 from pymw_server.embedded.layout import Layout
 
 from tests.remote.conftest import Site
@@ -163,9 +164,10 @@ def test_the_project_s_facts_are_public(http: httpx.Client, tmp_path: Path) -> N
     offered = {
         "agreements": ["close", "alike", "function"],
         "pythons": [{"embedded": "", "found": "2.5-"}],
-        "messages": True,
         "output_files": True,
         "shared_disk": True,
+        "release": str(CURRENT),
+        "app_releases": {"x86_64-pc-linux-gnu": str(CURRENT)},
         "cores": 0,
         "runtimes": ["", "wasi"],
         "gpus": ["", "opencl", "webgpu", "cuda"],

@@ -9,7 +9,9 @@ from pymw import errors, results
 from pymw.boinc.protocol import endings
 from pymw.boinc.protocol.endings import Attempt, ending_of
 from pymw.boinc.protocol.statuses import Outcome
+from pymw.dispatching.repairs import reports
 from pymw.results.worker_files import read_ending
+from pymw.tasks.ending import EXCEPTION, Ending
 from pymw_worker.formats import arguments, bundle
 
 from tests.worker.job import Job, Jobs
@@ -157,3 +159,16 @@ def test_a_job_of_several_calls_fails_as_a_whole_by_the_computer_s_fault(jobs: J
     for name, status in (("ENOENT", 0), ("EIO", 206)):
         job = jobs(source, [pickle.dumps(((name,), {}), 2)], code=code)
         assert job.run() == status
+
+
+@pytest.mark.parametrize(
+    ("words", "shell", "is_unstarted"),
+    [(["/no/such/program"], False, True), (["/no/such/program"], True, True), (["exit 3"], True, False)],
+)
+def test_a_command_that_has_not_started_is_stated(
+    jobs: Jobs, words: list[str], shell: bool, is_unstarted: bool
+) -> None:
+    source = f"from pymw_worker.wrappers.command import Command\ntask = Command({words}, shell={shell})\n"
+    job = jobs(source, code=bundle.pack("source", "task", "2.5-", source.encode()))
+    job.run()
+    assert reports.has_unstarted_command(Ending(EXCEPTION, facts=job.log().facts)) == is_unstarted

@@ -23,7 +23,8 @@ from tests.master.programs import write
 from tests.support.waiting import wait_for
 
 SECONDS = 240.0
-NAMED = "named"  # the place of a variable that the calls do read, which shows that the search works
+NAMED_FILE = "lab/units.json"
+NAMED = {"named", NAMED_FILE}  # the places that the calls do read, which show that the search works
 
 # `secret(place)` reads a file outside of the program's directory, because sources travel.
 FILES = {
@@ -37,7 +38,7 @@ def secret(place):
     "lab/__init__.py": "from vault import secret\nfrom . import cohort, tables\nOWNER = secret('package')\n",
     "lab/tables.py": "from vault import secret\nROWS = [secret('submodule')]\n",
     "lab/cohort.py": """
-import database
+import database, pathlib
 from vault import secret
 RATE = secret("named")
 PATIENTS = [{"name": secret("module")}] * 3
@@ -45,6 +46,8 @@ LARGE = secret("large-variable").encode() * 100_000
 FILLED, ASSIGNED, HOOKS = [], None, {}
 def count(rows=secret("default")):
     return len(PATIENTS), database.DSN
+def units():
+    return (pathlib.Path(__file__).parent / "units.json").read_text()
 def closed(text):
     return lambda: text
 describe = closed(secret("closure"))
@@ -57,11 +60,11 @@ class Archive:
 """,
 }
 BESIDE_THE_CODE = [
-    "beside.csv",
+    *("beside.csv", "guessed.csv", "data/visits.csv", ".env", "lab/scans/head.nii"),
     *(f"lab/records.{suffix}" for suffix in ("json", "txt", "nii", "pkl", "docx", "ipynb")),
 ]
 PROGRAM = """
-import os, sys
+import os, sys, time
 import numpy, pandas, pyarrow, pymw
 import lab
 from vault import secret
@@ -108,38 +111,55 @@ def computed(model, name):
 def lengths(values):
     return list(map(len, values))
 
+def may_read(day):
+    return open("guessed.csv").read() if time.time() < day else lab.cohort.units()
+
 calls = [(named, lab.cohort.Model()), (computed, lab.cohort.Model(), "rate"), (lengths, SLICES)]
 with pymw.Master("boinc", project=sys.argv[1], environment=False, run="./run") as master:
     futures = [master.submit(*call) for call in calls]
     mapped = master.map(lengths, [SLICES], chunksize=2)
+    with_files = master.options(files=True).submit(may_read, 0)
+    assert with_files.result() == may_read(0)
     assert [future.result() for future in futures] == [function(*rest) for function, *rest in calls]
     assert list(mapped) == [lengths(SLICES)]
 """
-JOBS = 4
+JOBS = 5
+WITH_TENSORS = PROGRAM.replace(
+    "def named(model):",
+    """
+import torch
+
+def tensor(place):
+    return torch.tensor([[0] * 24, list(secret(place).encode())], dtype=torch.uint8)
+
+SLICES += [tensor("tensor-row")[0], tensor("tensor-rows")[:1], tensor("tensor-column").T[:, 0]]
+VIEW = tensor("global-tensor")[0]
+
+def named(model):""",
+)
 
 
-def leaks(lab: Lab, python: str | Path, program: str = PROGRAM, jobs: int = JOBS) -> set[str]:
+def leaks(lab: Lab, python: str | Path, program: str) -> set[str]:
     """Run a program under a new client, and return the places whose secrets a volunteer can find."""
     sources = "".join([program, *FILES.values()])
-    places = re.findall(r"""(?:secret|pair|table)\(["']([\w-]+)["']\)""", sources)
-    planted = {
-        place: secrets.token_hex(12) for place in [*places, *BESIDE_THE_CODE, "literal", "environment"]
-    }
+    places = re.findall(r"""(?:secret|pair|table|tensor)\(["']([\w-]+)["']\)""", sources)
+    files = [*BESIDE_THE_CODE, NAMED_FILE]
+    planted = {place: secrets.token_hex(12) for place in [*places, *files, "literal", "environment"]}
     folder, vault = lab.folder / "study", lab.folder / "vault"
     write(vault, planted)
     write(folder, {**FILES, "program.py": program.replace("LITERAL", planted["literal"])})
-    write(folder, {name: planted[name] for name in BESIDE_THE_CODE})
+    write(folder, {name: planted[name] for name in files})
     environment = {**os.environ, "VAULT": str(vault), "LAB_NOTE": planted["environment"]}
     command = [python, "program.py", lab.project.folder]
     downloads: set[bytes] = set()
     with subprocess.Popen(command, cwd=folder, env=environment, stdin=subprocess.DEVNULL) as process:
         try:
             # The project deletes a job's files when it has ended.
-            wait_for(lambda: process.poll() is not None or _queued(lab) >= jobs, "the jobs", SECONDS)
+            wait_for(lambda: process.poll() is not None or _queued(lab) >= JOBS, "the jobs", SECONDS)
             downloads.update(_contents(lab.project.folder / "download"))
             # Its Python has the libraries, so that the test needs no layers of a hundred megabytes.
             search_path = os.pathsep.join([str(Path(python).parent), os.environ["PATH"]])
-            client = lab.add_client(ncpus=jobs, prefix=["env", f"PATH={search_path}"])
+            client = lab.add_client(ncpus=JOBS, prefix=["env", f"PATH={search_path}"])
             assert process.wait(SECONDS) == 0, lab.tell()
         finally:
             process.kill()

@@ -13,11 +13,18 @@ from pymw_worker.formats import container
 
 from tests.embedded import planted_secrets
 from tests.embedded.conftest import Lab
+from tests.libraries import models
 
 
 @pytest.mark.slow
 def test_a_volunteer_can_download_no_secret_that_the_calls_do_not_name(lab: Lab) -> None:
-    assert planted_secrets.leaks(lab, sys.executable) == {planted_secrets.NAMED}
+    assert planted_secrets.leaks(lab, sys.executable, planted_secrets.PROGRAM) == planted_secrets.NAMED
+
+
+@pytest.mark.slow
+@models.needs_models
+def test_nor_the_rest_of_a_sliced_tensor(lab: Lab) -> None:
+    assert planted_secrets.leaks(lab, models.python(), planted_secrets.WITH_TENSORS) == planted_secrets.NAMED
 
 
 def test_the_search_unpacks_all_formats() -> None:

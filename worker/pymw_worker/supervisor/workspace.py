@@ -56,7 +56,8 @@ _BESIDE_CHECKPOINT = re.compile("([a-z2-7]{8}|%s)\\.(s[0-9][0-9]|jnl)\\Z" % name
 _NO_FILE, _LINK_TO_FOLDER = -1, 0x410
 _MISSING = (errno.ENOENT, errno.ENOTDIR, errno.ELOOP)
 
-_NUMBERS = ("cpu", "elapsed", "starts", "kills", "started", "inner", "reported", "memory", "checked")
+_NUMBERS = ("cpu", "elapsed", "starts", "kills", "started")
+_NEWER = ("inner", "reported", "memory", "checked")  # missing in slots of earlier releases
 
 
 class JobState(object):
@@ -98,7 +99,7 @@ class JobState(object):
         """Write it durably; with a secret as a note of `seals`. Raises EnvironmentError."""
         lines = ["job: %s\n" % self.job, "secret: %s\n" % self.secret, "kept: %s\n" % self.kept]
         lines.append("folder: %s\n" % self.folder_stem)
-        lines += ["%s: %r\n" % (name, getattr(self, name)) for name in _NUMBERS]
+        lines += ["%s: %r\n" % (name, getattr(self, name)) for name in _NUMBERS + _NEWER]
         if self.secret:
             system_seals().write(path, "".join(lines))
         else:
@@ -130,12 +131,13 @@ def read_state(path, job, sealed=False):
         facts = dict([line.split(": ", 1) for line in text.splitlines()])
         if facts["job"] != job:
             return state
-        for name in _NUMBERS:
-            setattr(state, name, type(getattr(state, name))(facts[name]))
+        for name in _NUMBERS + _NEWER:
+            if name in facts or name in _NUMBERS:
+                setattr(state, name, type(getattr(state, name))(facts[name]))
         if sealed:
             state.secret = str(facts["secret"])
-            state.folder_stem = str(facts["folder"])
-        state.kept = _kept_name(facts["kept"])
+            state.folder_stem = str(facts.get("folder", state.secret))  # earlier slots have only one name
+        state.kept = _kept_name(facts.get("kept", ""))
     except (KeyError, ValueError):
         return JobState(job, sealed)
     return state
@@ -148,7 +150,7 @@ def outbox_of(folder):
     except EnvironmentError:
         return folder
     facts = dict([line.partition(": ")[::2] for line in lines])
-    return os.path.join(folder, _kept_name(facts["kept"]))
+    return os.path.join(folder, _kept_name(facts.get("kept", "")))
 
 
 def _kept_name(name):

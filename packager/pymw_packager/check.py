@@ -41,6 +41,11 @@ from pymw_packager.wasi import facts
 NATIVE = re.compile(r"((bin/)?python[\d.]*|wasi/pymw_task)(\.exe)?|(?i:.*\.(dll|pyd|dylib|so(\.\d+)*))")
 
 HEAD = 4096
+_SEPARATE_CONFIGURATION = (
+    "Its configuration is a separate file, as before PyMW 1.0, so only its hashes are checked. A compromised "
+    "server can start this launcher with another one, and run anything on volunteers' computers: build a new "
+    "version, and change the project's code signing key."
+)
 
 
 @dataclass(frozen=True)
@@ -133,6 +138,10 @@ def _faults(folder: Path, files: tuple[CheckedFile, ...], warnings: list[str]) -
         platform = load(platform_of(folder.name))
         launcher = launcher_name(normal_version(folder.parent.name), platform, runtime_of(folder.name))
         listed = version_xml.read(folder / VERSION_XML)
+        if any(name.endswith(".conf") for name in listed.files):  # stored projects may have such a version
+            warnings.append(_SEPARATE_CONFIGURATION)
+            yield from _name_faults(files, listed)
+            return
         config = launcher_config.of_app_version(folder)
     except (PackagerError, PlatformError) as error:
         yield str(error)

@@ -264,6 +264,15 @@ def test_an_interpreter_that_cannot_be_executed_is_a_fault_where_that_counts(tmp
         )
 
 
+def test_a_stored_version_with_a_separate_configuration_gets_a_warning(windows: Path) -> None:
+    listed = version_xml.read(windows / "version.xml")
+    (windows / "a.conf").touch()
+    with_file = dataclasses.replace(listed, others=(*listed.others, "a.conf"))
+    (windows / "version.xml").write_text(with_file.text())
+    verdict = check(windows)
+    assert verdict.faults == () and "change the project's code signing key" in verdict.warnings[0]
+
+
 def test_a_file_listed_twice_is_a_fault(windows: Path) -> None:
     listed = version_xml.read(windows / "version.xml")
     twice = dataclasses.replace(listed, others=(*listed.others, listed.others[0]))

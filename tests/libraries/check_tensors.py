@@ -185,6 +185,21 @@ def test_a_task_gets_what_torch_s_own_pickle_has(monkeypatch, name):
     assert found.untyped_storage().resizable() and tensor.untyped_storage().resizable()
 
 
+@pytest.mark.parametrize("interface", ["multicore", "generic"])
+def test_tensors_of_newer_dtypes_travel_both_ways(monkeypatch, interface):
+    monkeypatch.undo()
+    names = "uint16", "uint32", "uint64", "float8_e4m3fn", "float8_e5m2"
+    wholes = [grid().to(getattr(torch, name)) for name in names]
+    tensors = [*wholes, *(marked(whole[1]) for whole in wholes), torch.nn.Parameter(wholes[0], False)]
+    with pymw.Master(interface, max_workers=1) as master:
+        copies = master.submit(list, tensors).result()
+    for found in (copies, stand_ins.describe(values.dumps(wholes[:3]), {})):
+        assert [each.tolist() for each in found] == [each.tolist() for each in tensors[: len(found)]]
+    assert [(type(each), each.dtype, vars(each)) for each in copies] == [
+        (type(each), each.dtype, vars(each)) for each in tensors
+    ]
+
+
 def random_view(chance, base):
     view = base.view(chance.choice([torch.int32, torch.int32, torch.int16, torch.int64]))
     for _ in range(chance.randrange(4)):

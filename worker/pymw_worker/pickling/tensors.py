@@ -4,6 +4,7 @@ torch's own pickle has the address of a tensor's storage, and all of that storag
 """
 
 import struct
+import sys
 
 from pymw_worker import text
 from pymw_worker.pickling import state_comparison
@@ -26,7 +27,24 @@ def _tensor(tensor):
         compact = tensor.detach().clone().requires_grad_(tensor.requires_grad)
         vars(compact).update(vars(tensor))
         tensor = compact
-    return tensor.__reduce_ex__(state_comparison.PROTOCOL)
+    return loadable(tensor.__reduce_ex__(state_comparison.PROTOCOL))
+
+
+def loadable(reduction):
+    """Return a tensor's reduction in a form that torch can unpickle.
+
+    For a newer dtype, such as uint16 or float8, torch pickles an untyped storage, but can only load a typed
+    one. A storage of bytes will do, because the tensor names its dtype itself.
+    """
+    name = getattr(reduction[0], "__name__", "")
+    if name == "_rebuild_from_type_v2":  # for a tensor with attributes, or of a subclass
+        function, cls, arguments, state = reduction[1]
+        return (reduction[0], (function, cls, loadable((function, arguments))[1], state)) + reduction[2:]
+    torch = sys.modules["torch"]
+    if name != "_rebuild_tensor_v3" or not isinstance(reduction[1][0], torch.UntypedStorage):
+        return reduction
+    storage = torch.TypedStorage(wrap_storage=reduction[1][0], dtype=torch.uint8, _internal=True)
+    return (reduction[0], (storage,) + reduction[1][1:]) + reduction[2:]
 
 
 def _is_dense(tensor):

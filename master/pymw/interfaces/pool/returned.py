@@ -76,7 +76,7 @@ def _learn(obj: Any) -> _Kind:
         is_error=raised.has_form(cls),
         is_molecule=molecules.is_molecule(cls) and cls not in copyreg.dispatch_table,
         is_lost=lost_classes.is_lost(obj),
-        is_tensor=tensor_views.is_tensor(cls) and tensors.reducer(cls) is not None,
+        is_tensor=tensor_views.is_tensor(cls) and cls not in copyreg.dispatch_table,
     )
     return kind
 
@@ -109,7 +109,8 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
         if kind.is_molecule:
             return molecules.whole(obj)
         if kind.is_tensor:
-            return tensors.reducer(kind.cls)(obj)
+            reducer = tensors.reducer(kind.cls)  # a subclass has none
+            return reducer(obj) if reducer else tensors.loadable(obj.__reduce_ex__(self.proto))
         if kind.is_lost:
             omitted_attributes.report_class(kind.cls)
         slot = vars(obj).get("__slots__") if isinstance(obj, type) else None

@@ -19,6 +19,8 @@ from contextvars import ContextVar
 from types import CellType, FunctionType, ModuleType, SimpleNamespace
 from typing import Any
 
+from pymw_worker.pickling.tensors import loadable
+
 from pymw.programs.pickles import storage_layout
 from pymw.programs.pickles.cells import cell_contents
 from pymw.programs.pickles.storage_layout import Layout, View
@@ -75,7 +77,9 @@ class Cutter:
         layout = self._layouts[id(storage)]
         if layout is not None and view not in layout.views:  # the value's own code has just made this view
             layout = storage_layout.of(storage, {view})
-        return reduction if layout is None else _moved(reduction, layout.storage, layout.views[view])
+        if layout is not None:
+            reduction = _moved(reduction, layout.storage, layout.views[view])
+        return loadable(reduction)
 
     def _layout_of(self, storage: Any, first: View) -> Layout | None:
         if first.fills(storage.nbytes()):

@@ -39,6 +39,8 @@ def _tensor(storage: Any, offset: Any, shape: Any, strides: Any, requires_grad: 
 @rebuilds(0, 1, 6)
 def _tensor_of_bytes(storage: Any, *parts: Any) -> Any:
     offset, shape, strides, requires_grad, hooks, name = parts
+    if type(storage) is torch.TypedStorage and storage.dtype is torch.uint8:
+        storage = storage._untyped_storage
     if type(storage) is not torch.UntypedStorage:
         raise TypeError("not a storage")
     tensor = _view(storage, getattr(torch, tensors.named_dtype(name).name), offset, shape, strides)

@@ -39,7 +39,7 @@ class Calls(running.TaskCase):
         self.assertEqual(status, 0, stderr)
         found = outcome.read(self.path(names.OUTCOME))
         self.assertEqual(found.status, outcome.VALUE, found.message)
-        return pickle.loads(found.value_bytes)
+        return running.value_of(found)
 
     def notes(self):
         stream = open(self.path("notes"))
@@ -61,7 +61,7 @@ class Calls(running.TaskCase):
         several = ([pickle.dumps(((3,), {}), 2)], None), {"pymw_calls": True}
         for call, value in ((((), {"self": 2}), 3), (several, ([2], {}))):
             running.finish(self.start_bundle(code, pickle.dumps(call, 2)))
-            self.assertEqual(pickle.loads(outcome.read(self.path(names.OUTCOME)).value_bytes), value)
+            self.assertEqual(running.value_of(outcome.read(self.path(names.OUTCOME))), value)
         running.finish(self.start_bundle(code, pickle.dumps(((0,), {}), 2)))
         self.assertEqual(outcome.read(self.path(names.OUTCOME)).type, "ZeroDivisionError")
         self.assertFalse("calls.py" in self.traceback(), self.traceback())
@@ -113,7 +113,7 @@ class Calls(running.TaskCase):
         call = ([(9,), (1,), (0,), (3,)], None, False, False, True), {}
         for _ in range(3):
             running.finish(self.start_bundle(bundle_of(source), pickle.dumps(call, 2)))
-        first, values, failures = pickle.loads(outcome.read(self.path(names.OUTCOME)).value_bytes)
+        first, values, failures = running.value_of(outcome.read(self.path(names.OUTCOME)))
         self.assertEqual((first, values, failures[2][0]), (1, [[6], None, [2]], "ZeroDivisionError"))
         self.assertTrue("in call 3 of this job:\nTraceback" in self.traceback())
         self.assertEqual(self.notes(), ["1", "0", "3", "3"])

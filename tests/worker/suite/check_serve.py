@@ -64,7 +64,7 @@ class Serve(running.FolderCase):
             self.start("a slot %d" % number, "def task(x):\n    print('hello')\n    return x + 1\n", number)
             self.assertEqual(self.answer(), "done 0")
             found = outcome.read(self.path("a slot %d" % number, names.RESULT))
-            self.assertEqual(pickle.loads(found.value_bytes), number + 1)
+            self.assertEqual(running.value_of(found), number + 1)
             self.start("crash %d" % number, "import os\ndef task():\n    os._exit(3)\n")
             self.assertEqual(self.answer(), "done 195")
 

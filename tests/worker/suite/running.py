@@ -20,6 +20,13 @@ HAS_CLOUDPICKLE = CLOUDPICKLE is not None and sys.version_info >= (3, 8)
 HAS_MULTIPROCESSING = sys.version_info >= (2, 6)
 
 
+def value_of(result):
+    """Return the value of an outcome. Python 2 writes plain values with a protocol that it cannot load."""
+    if text.PYTHON_3:
+        return pickle.loads(result.value_bytes)
+    return pickle.loads(result.value_bytes[2:])
+
+
 def only_if(condition):
     """Leave a test out where it doesn't apply. The unittest of Python 2.5 can't skip."""
     return lambda test: condition and test or None
@@ -67,7 +74,7 @@ class TaskCase(FolderCase):
         found = outcome.read(self.path(names.OUTCOME))
         value = None
         if found.status == outcome.VALUE:
-            value = pickle.loads(found.value_bytes)
+            value = value_of(found)
         return found, value, stdout, stderr
 
     def start_bundle(self, code, given):

@@ -17,7 +17,7 @@ themselves get an ordinary pickle.
 
 The protocol is 3 under Python 3. Protocol 4 divides a pickle into frames, in different places under
 Python 3.6 and 3.7, so that equal values would have different bytes; it adds only strings of 4 GiB and more.
-Protocol 2 writes bytes as Latin-1 text. Python 2 has no newer one than 2.
+Protocol 2 writes bytes as Latin-1 text. Python 2 has no newer one than 2, but see like_python_3.py.
 """
 
 import pickle

@@ -221,7 +221,12 @@ def _returned(value):
     from pymw_worker.pickling import values
 
     try:
-        return dict(status=outcome.VALUE, value_bytes=values.dumps(value))
+        pickled = values.dumps(value)
+        if not text.PYTHON_3:
+            from pymw_worker.pickling import like_python_3
+
+            pickled = like_python_3.dumps(value, pickled)
+        return dict(status=outcome.VALUE, value_bytes=pickled)
     except MemoryError:
         return dict(status=outcome.MEMORY, message="the task ran out of memory while its value was pickled")
     except Unreturnable:

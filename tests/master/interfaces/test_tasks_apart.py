@@ -16,6 +16,7 @@ from pymw import errors
 from pymw.interfaces.multicore import MulticoreInterface
 
 from tests.master.interfaces.tasks import SOON
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
 
@@ -131,6 +132,15 @@ def test_a_fresh_task_has_a_new_process(narrow):
     futures = [fresh.submit(os.getpid) for _ in range(3)] + [narrow.submit(os.getpid) for _ in range(3)]
     pids = [future.result(SOON) for future in futures]
     assert len({shared, *pids}) == 5 and len(set(pids[3:])) == 1
+
+
+def test_the_unpacked_files_of_a_process_end_with_it(tmp_path):
+    (tmp_path / "table.txt").write_text("1")
+    interface = MulticoreInterface(1)
+    with pymw.Master(interface, fresh=True, files=[tmp_path / "table.txt"]) as master:
+        assert list(master.map(os.path.getsize, ["table.txt"] * 3)) == [1, 1, 1]
+        scratch = interface._pool.scratch.path
+        wait_for(lambda: not any("table.txt" in names for *_, names in os.walk(scratch)), "their removal")
 
 
 def forks(value, end):

@@ -8,6 +8,7 @@ import signal
 import socket
 import subprocess
 import sys
+import tempfile
 import time
 from contextlib import suppress
 from pathlib import Path
@@ -16,6 +17,7 @@ from typing import Any
 from pymw_worker import names
 from pymw_worker.gpu import cards
 from pymw_worker.posix import census
+from pymw_worker.supervisor import workspace
 from pymw_worker.supervisor.process import describe
 
 from pymw.interfaces.multicore.launching import ProcessOptions, no_standard_descriptors, start
@@ -41,6 +43,7 @@ class Process:
         self.cut_at: float | None = None  # when its socket was closed
         self.kill_at: float | None = None  # when SIGKILL follows SIGTERM
         self._descendants: list[census.Member] = []
+        self._folder: str | None = None
         with no_standard_descriptors() as closed, new_file() as shared:
             self._crash = memory_file()
             master_end, worker_end = socket.socketpair()
@@ -78,6 +81,12 @@ class Process:
             return False
         self.kill()
         return True
+
+    def folder_in(self, parent: Path) -> str:
+        """Return the folder into which it unpacks files, which `close` removes. Raises OSError."""
+        if self._folder is None:
+            self._folder = tempfile.mkdtemp(prefix="process-", dir=parent)
+        return self._folder
 
     def has_grown(self) -> bool:
         """Return whether it uses much more memory than after its first batch: tasks leak."""
@@ -159,6 +168,9 @@ class Process:
         self.let_go()
         self._crash.close()
         self.state.close()
+        if self._folder is not None:
+            with suppress(OSError):  # a file is still open on Windows: it goes with the pool's folder
+                workspace.remove(self._folder)
 
     def let_go(self) -> None:
         """Close its connections. The last process with an open lifeline keeps it alive."""

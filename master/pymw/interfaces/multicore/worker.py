@@ -186,6 +186,7 @@ class Worker:
 
         Adds the bundles' files that it holds to `held`, by their digests.
         """
+        assert self.process is not None
         bundles, tasks, scratch = {}, [], None
         for entry in entries:
             code, call = entry.task.bundle, entry.task.call
@@ -195,7 +196,7 @@ class Worker:
             if code.digest not in self._known and code.digest not in bundles:
                 bundles[code.digest] = held.get(code.digest) or code.local
                 if _unpacks(code):
-                    scratch = str(self._scratch.path)
+                    scratch = self.process.folder_in(self._scratch.path)
             wanted = output_files.wanted_of(entry.task) if entry.task.options.outputs else None
             tasks.append((code.digest, call, wanted))
         return pickle.dumps((self._next, bundles, scratch, tasks), pickle.HIGHEST_PROTOCOL), bundles

@@ -371,3 +371,14 @@ def test_each_failure_of_a_large_chunk_has_its_traceback(interface):
     with pymw.Master(interface, max_workers=1) as master:
         errors = list(master.map(lambda key: {}[key], range(120), chunksize=120, errors="return"))
     assert [f"KeyError: {key}" in str(error.__cause__) for key, error in enumerate(errors)] == [True] * 120
+
+
+@pytest.mark.slow
+def test_a_huge_map_in_a_run_gives_its_first_values_after_few_submissions(tmp_path):
+    numbers = itertools.count()
+    with pymw.Master(1, run=tmp_path / "run") as master:
+        master.submit(abs, 0).result()  # calls are submitted while the process starts
+        values = master.map(max, range(10**12), numbers)
+        assert list(itertools.islice(values, 100)) == list(range(100))
+        values.close()
+    assert next(numbers) < 50_000

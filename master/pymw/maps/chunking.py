@@ -179,6 +179,7 @@ class Chunking:
         self._is_hurried = False
         self._ended = 0  # tasks
         self._running = 0
+        self._ready = 0  # tasks that have ended, and whose values are unread
         self._unread = 0  # bytes
         self._arguments = 0  # those of them that are the arguments of unfinished tasks
         self._pace = Pace(memory=0)  # the calls of a map often get longer or shorter along its arguments
@@ -191,11 +192,13 @@ class Chunking:
         """Whether all submitted tasks have ended."""
         return not self._running
 
-    def _most_running(self) -> int:
-        """Return how many tasks may be unfinished."""
+    def _most_running(self, left: int | None) -> int:
+        """Return how many tasks may be unfinished, given the calls that remain if that is known."""
         if self._is_hurried:
             return sys.maxsize
-        if self._is_eager:
+        # A map that is too long to be submitted at once needs its program anyway. So its values go first.
+        is_too_long = left is not None and self._running + left / self._size > _TASKS
+        if self._is_eager and not (is_too_long and self._ready):
             return _TASKS
         # Measured chunks are formed as late as possible. Others may run further ahead as tasks end.
         enough = self._width.enough_tasks()
@@ -203,18 +206,18 @@ class Chunking:
 
     def are_too_many(self, calls: int) -> bool:
         """Return whether this many more calls cannot be submitted before others have ended."""
-        return self._running + math.ceil(calls / self._size) > self._most_running()
+        return self._running + math.ceil(calls / self._size) > self._most_running(calls)
 
-    def has_room(self, unread: int, has_length: bool) -> bool:
-        """Return whether to submit another task while some are unread."""
+    def has_room(self, unread: int, left: int | None) -> bool:
+        """Return whether to submit another task while some are unread. `left` is CallSource.left."""
         if self.buffersize is not None:
             return unread < self.buffersize
         width = self._width() or 1
-        if self._running >= self._most_running():
+        if self._running >= self._most_running(left):
             return False
         if self.is_free or unread < width:
             return True
-        if not has_length and unread >= (_FEW_TASKS if self._is_eager else _SPARE * width):
+        if left is None and unread >= (_FEW_TASKS if self._is_eager else _SPARE * width):
             return False
         if self.hands_over:
             return self._arguments < BYTES_AT_ONCE and self._unread - self._arguments < _AHEAD
@@ -256,6 +259,7 @@ class Chunking:
         self._running -= 1
         self._arguments -= weight
         self._ended += 1
+        self._ready += 1
         self._pace.note(calls, calls * (seconds or 0.0), size)
         if self.learns and seconds is not None:
             self._size = min(self._pace.calls_in(_ENOUGH), self._pace.most, _MAX_CHUNK)
@@ -268,3 +272,4 @@ class Chunking:
     def read(self, weight: int) -> None:
         """Record that the values of a task, which took `weight` bytes, were read."""
         self._unread -= weight
+        self._ready -= 1

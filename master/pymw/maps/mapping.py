@@ -206,7 +206,7 @@ class Map:
             return Dependence(0, (dependence.NO_LENGTH,))
         if chunking.are_too_many(left):
             return Dependence(left, (dependence.TOO_MANY,))
-        has_room = chunking.has_room(len(self._pieces) or len(self._running), has_length=True)
+        has_room = chunking.has_room(len(self._pieces) or len(self._running), left)
         return Dependence(left, () if has_room else (dependence.TOO_LARGE,))
 
     def tasks_to_come(self) -> int | None:
@@ -252,7 +252,7 @@ class Map:
     def _has_room(self) -> bool:
         if not self._is_open:
             return False
-        return self._chunking.has_room(len(self._pieces), self._source.any_thread)
+        return self._chunking.has_room(len(self._pieces), self._source.left)
 
     def _waits(self) -> bool:
         """Return whether there is room that only the reader's thread can fill."""

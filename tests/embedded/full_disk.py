@@ -10,6 +10,7 @@ from pathlib import Path
 import httpx
 from pymw.boinc.protocol.jobs import Input, Workunit
 from pymw.errors import ProjectError
+from pymw_server.cli.project_serve import RepetitionFilter
 from pymw_server.embedded.project import Project
 
 from tests.embedded.conftest import served
@@ -46,8 +47,9 @@ def main(folder: Path, version: Path) -> None:
             filler = folder / "filler"
             fill(filler)
             refused = FakeVolunteer(http, project.volunteer_key(), "e" * 32)
-            assert http.post("/pymw/cgi", content=refused.request()).status_code == 503
-            assert worker.upload(file, b"value", certificate, limit) == "1"  # later
+            for _ in range(10):
+                assert worker.upload(file, b"value", certificate, limit) == "1"  # later
+                assert http.post("/pymw/cgi", content=refused.request()).status_code == 503
             try:
                 project.stage(b"more", "bundle")
             except ProjectError as error:
@@ -63,4 +65,5 @@ def main(folder: Path, version: Path) -> None:
 
 
 logging.basicConfig(level=logging.INFO)
+logging.root.handlers[0].addFilter(RepetitionFilter())
 main(Path(sys.argv[1]), Path(sys.argv[2]))

@@ -29,6 +29,8 @@ def test_work_is_handed_out_again_after_a_full_disk(tmp_path: Path, packages: Pa
     assert done.returncode == 0, done.stdout + done.stderr
     assert done.stderr.count("volunteers have to keep their results: the project's disk has") == 1
     assert "volunteers can upload again" in done.stderr
+    lines = [line for line in done.stderr.splitlines() if ":pymw.server:" in line and "disk" in line]
+    assert sorted(line.partition(":")[0] for line in lines) == ["ERROR", "INFO", "WARNING"], lines
 
 
 def test_a_program_waits_until_the_project_has_room(

@@ -18,9 +18,10 @@ from urllib.parse import urlsplit
 
 import segno
 from pymw.boinc import missing_project
+from pymw.boinc.protocol.backend import DiskFull
 from pymw.cli import sandbox_check
 from pymw.errors import ProjectError
-from pymw.system import files
+from pymw.system import files, full_disks
 from pymw.terminal import in_a_line, visible
 from pymw_packager import client_programs, usual
 from pymw_packager.command import OK
@@ -59,22 +60,36 @@ class OneLineFormatter(logging.Formatter):
 
 
 class RepetitionFilter(logging.Filter):
-    """Lets each warning through once a minute: a client may cause the same one a thousand times a second."""
+    """Lets each warning through once a minute: a client may cause the same one a thousand times a second.
+
+    A full disk fails each request and each periodic chore in other words. These count as one for each level.
+    """
 
     def __init__(self) -> None:
         super().__init__()
-        self._logged: dict[str, float] = {}  # when, by text
+        self._logged: dict[str, float] = {}  # when, by topic
 
     def filter(self, record: logging.LogRecord) -> bool:
-        text, now = record.getMessage(), time.monotonic()
-        if record.levelno != logging.WARNING:
+        if any(map(_is_full_disk, record.args or ())):
+            topic = f"a full disk, as {record.levelname}"
+        elif record.levelno == logging.WARNING:
+            topic = record.getMessage()
+        else:
             return True
-        if now - self._logged.get(text, -_REPETITION_SECONDS) < _REPETITION_SECONDS:
+        now = time.monotonic()
+        if now - self._logged.get(topic, -_REPETITION_SECONDS) < _REPETITION_SECONDS:
             return False
         if len(self._logged) >= _WARNINGS:
             self._logged.clear()
-        self._logged[text] = now
+        self._logged[topic] = now
         return True
+
+
+def _is_full_disk(error: object) -> bool:
+    """Return whether a value is an error that a full disk, or its reserve, has caused."""
+    if not isinstance(error, BaseException):
+        return False
+    return isinstance(error, DiskFull) or full_disks.is_cause(error) or _is_full_disk(error.__cause__)
 
 
 def serve(options: argparse.Namespace) -> int:

@@ -9,6 +9,7 @@ from collections import OrderedDict
 from collections.abc import AsyncIterator
 from functools import partial
 
+from pymw.boinc.protocol.backend import DiskFull
 from pymw.errors import ProjectError
 from starlette.requests import Request
 from starlette.responses import PlainTextResponse, Response
@@ -88,7 +89,8 @@ class UploadHandler:
         except (UploadRefused, Broken, TooLarge, OSError) as error:
             if isinstance(error, UploadRefused):
                 self._note_put_off(upload.head)
-            await self._watch.end(upload.head.name, _in_words(error))
+            is_full = isinstance(error.__cause__, DiskFull)  # that has one warning for all files
+            await self._watch.end(upload.head.name, _in_words(error), warns=not is_full)
             raise
         finally:
             upload.end()

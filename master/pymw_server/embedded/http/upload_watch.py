@@ -41,12 +41,12 @@ class UploadWatch:
         if name not in self._looks and removal.is_output(self._reader, name):
             self._looks[name] = asyncio.create_task(self._look(name, time.time()))
 
-    async def end(self, name: str, error: str = "") -> None:
+    async def end(self, name: str, error: str = "", warns: bool = True) -> None:
         """Note that the upload of a file has ended; without an error, the file has arrived."""
         if look := self._looks.pop(name, None):
             look.cancel()
         if removal.is_output(self._reader, name) if error else undelivered.is_noted(self._reader, name):
-            await self._disk.run(partial(self._record, name, error, time.time()))
+            await self._disk.run(partial(self._record, name, error, time.time(), warns))
 
     async def _look(self, name: str, asked: float) -> None:
         await asyncio.sleep(LOOK_SECONDS)
@@ -56,9 +56,9 @@ class UploadWatch:
             error = "" if self._files.has_grown(name, asked) else undelivered.NOT_ARRIVED
             await self._disk.run(partial(self._record, name, error, asked))
 
-    def _record(self, name: str, error: str, since: float) -> None:
+    def _record(self, name: str, error: str, since: float, warns: bool = True) -> None:
         """Write to the database. That is rare, and a process that only serves files has no writer."""
-        if error:
+        if error and warns:
             log.warning("the output %s is not delivered: %s", name, error)
         try:
             with closing(database.connect(self._layout.database)) as db, database.transaction(db):

@@ -516,6 +516,16 @@ def test_cancelling_by_url_empties_the_feeder_until_it_has_forgotten(
     assert not log.getvalue()
 
 
+def test_a_job_that_is_cancelled_by_url_reaches_the_transitioner(project: StockProject) -> None:
+    """BOINC's abort_workunit sets only the error mask, and no output is deleted before a transition."""
+    theirs, later = project.insert("app", name="theirs"), int(time.time()) + 10 * 86_400
+    for name, app, mask in ("cancelled", project.app, 16), ("open", project.app, 0), ("theirs", theirs, 16):
+        project.insert("workunit", name=name, appid=app, error_mask=mask, transition_time=later)
+    look_after(project)
+    due = project.database.rows("SELECT name FROM workunit WHERE transition_time <= UNIX_TIMESTAMP()")
+    assert due == [("cancelled",)]
+
+
 def test_a_job_behind_cancelled_ones_that_the_feeder_has_read_ahead_gets_a_slot(
     project: StockProject, backend: ServerBackend, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

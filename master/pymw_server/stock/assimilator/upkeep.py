@@ -34,6 +34,12 @@ _WITHDRAWN_JOBS = f"""
 SELECT id FROM workunit FORCE INDEX (wu_assim)
 WHERE appid IN %s AND (assimilate_state IN (0, 1) OR assimilate_state = 2 AND id >= %s)
 AND error_mask & {_WITHDRAWN:d}"""
+# Otherwise the transitioner sees such a job at a result's deadline, or after ten days. Until then the job is
+# not assimilated, so that BOINC deletes none of its outputs, and db_purge may forget them (transitioner.cpp).
+_OVERLOOKED_JOBS = f"""
+SELECT id FROM workunit FORCE INDEX (wu_assim) WHERE appid IN %s AND assimilate_state = 0
+AND error_mask & {ErrorMask.CANCELLED:d} AND transition_time > UNIX_TIMESTAMP() LIMIT 1000"""
+_MAKE_DUE = "UPDATE workunit SET transition_time = UNIX_TIMESTAMP() WHERE id IN %s"
 # The lowest id of a job that can still be cancelled; if there is none, that of the next job.
 _OLDEST_OPEN_JOB = """
 SELECT COALESCE(MIN(id), (SELECT MAX(id) + 1 FROM workunit), 0) FROM workunit FORCE INDEX (wu_assim)
@@ -140,6 +146,9 @@ class Upkeep:
         self._is_feeder_outdated |= not withdrawn <= self._withdrawn
         self._withdrawn = withdrawn
         self._oldest_open = oldest_open
+        # One statement for both would lock the rows of all open jobs.
+        if withdrawn and (overlooked := self._database.rows(_OVERLOOKED_JOBS, (ours,))):
+            self._database.change(_MAKE_DUE, ([workunit for (workunit,) in overlooked],))
 
     def _free_feeder(self) -> None:
         """Empty the feeder, which otherwise keeps a cancelled or moved job until a computer fits it."""

@@ -179,6 +179,35 @@ def test_no_call_waits_for_a_computer_that_has_been_away_for_a_day(bench: Bench)
     assert kill_all(bench, client, 240) == 1 and bench.has_failed("a_1")
 
 
+@pytest.mark.parametrize(
+    ("desktops", "away_for", "has_failed"), [(5, HOUR, True), (1, HOUR, True), (5, 0, False)]
+)
+def test_no_call_waits_for_a_computer_that_had_left_before_its_program_began(
+    bench: Bench, desktops: int, away_for: int, has_failed: bool
+) -> None:
+    _laptop = bench.client()
+    bench.now += away_for
+    clients = [bench.client() for _ in range(desktops)]
+    bench.submit("a")
+    for client in clients * 3:
+        kill_all(bench, client, 120)
+    assert bench.has_failed("a_1") == has_failed
+
+
+@pytest.mark.parametrize("seconds_to_kill", [1, 600])
+def test_the_calls_of_a_faulty_computer_wait_even_for_that_one(bench: Bench, seconds_to_kill: int) -> None:
+    _laptop = bench.client()
+    bench.now += HOUR
+    container, began = bench.client(), bench.now
+    bench.submit("a", 30, seconds=60_000)
+    while bench.now < began + 3 * HOUR:
+        names = bench.ask(container)
+        bench.now += seconds_to_kill if names else 60
+        for name in names:
+            kill(bench, container, name, WITH_ROOM)
+    assert streaks.of_kills(bench.db, container.hostid) and not failed_jobs(bench)
+
+
 def test_a_ban_of_the_absent_computer_ends_the_wait_and_a_short_deadline_does_not(bench: Bench) -> None:
     client, switched_off = bench.client(), bench.client()
     bench.submit("a", delay_bound=600)

@@ -76,6 +76,28 @@ def test_kills_count_on_a_computer_that_has_finished_jobs_of_the_program(stock_p
     assert [job.kill(WITH_ROOM) for _ in range(3)] == [False, False, has_failed]
 
 
+@pytest.mark.parametrize(
+    ("hosts", "other_calls", "began", "has_failed"),
+    [
+        ([7, 8, 9], 0, 0, True),
+        ([7, 7, 7], 0, 0, True),
+        ([7, 8, 9], 0, -3600, False),
+        ([7, 7, 7], 2, 0, False),
+    ],
+    ids=["all kill it", "the only one does", "it was active then", "one kills all calls"],
+)
+def test_a_computer_that_had_left_before_the_program_began_is_awaited_only_beside_a_faulty_one(
+    stock_project, hosts, other_calls, began, has_failed
+):
+    job = Job(stock_project)
+    stock_project.database.change("INSERT INTO host (id, rpc_time) VALUES (100, UNIX_TIMESTAMP() - 3700)")
+    for number in range(other_calls):
+        Job(stock_project, f"study_other{number}").kill(WITH_ROOM)
+    stock_project.database.change("UPDATE workunit SET create_time = UNIX_TIMESTAMP() + %s", (began,))
+    stock_project.database.change("UPDATE host SET rpc_time = 0 WHERE id = %s", (HOST,))
+    assert [job.kill(WITH_ROOM, host) for host in hosts] == [False, False, has_failed]
+
+
 def test_it_does_not_wait_for_a_computer_that_is_too_small(stock_project: StockProject) -> None:
     job = Job(stock_project)
     stock_project.database.change("UPDATE workunit SET rsc_memory_bound = 2e9")

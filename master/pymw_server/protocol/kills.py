@@ -6,6 +6,9 @@ A kill may be due to the call, to its computer, or to the volunteer's own progra
 computer had room, or if its shortage has lasted for an hour in which other calls had room. Suspicious kills
 count against the call on a computer that finishes other calls of the function. On other computers they count
 only when there is no further computer to wait for, because a small container kills every call.
+
+A further computer is waited for if it was active when the program began, or has asked since. One that had
+left before is only waited for while the call's single killer may be faulty.
 """
 
 from __future__ import annotations
@@ -41,6 +44,7 @@ class Facts:
         is_on_streak: Whether it has killed SEVERAL calls of the function since it last finished one.
         proven: Those of the job's computers that have finished other calls of the function.
         has_further_computer: Whether one that could take the job, and has not had it, asked within PATIENCE.
+        has_left_before: Whether all of these had stopped asking when the program submitted its first job.
         may_succeed_elsewhere: Whether another computer runs the job, or has returned a result.
         quorum: The number of computers whose results must agree.
         calls: The number of calls in the job.
@@ -55,6 +59,7 @@ class Facts:
     is_on_streak: bool = False
     proven: Collection[int] = ()
     has_further_computer: bool = False
+    has_left_before: bool = False
     may_succeed_elsewhere: bool = False
     quorum: int = 1
     calls: int = 1
@@ -101,12 +106,26 @@ def judge(facts: Facts) -> Verdict:
 
 def _witnesses(facts: Facts, killers: set[int]) -> set[int]:
     """Return the computers whose suspicious kills count, given all that have had one."""
-    has_hope = facts.has_further_computer or facts.may_succeed_elsewhere
+    is_awaited = facts.has_further_computer and (not facts.has_left_before or _may_be_faulty(facts))
+    has_hope = is_awaited or facts.may_succeed_elsewhere
     if not has_hope or len(killers) >= MOST_COMPUTERS:
         return killers
     if facts.is_on_streak and killers == {facts.computer}:  # it may have broken since its last success
         return set()
     return killers.intersection(facts.proven)
+
+
+def _may_be_faulty(facts: Facts) -> bool:
+    """Return whether the job's only killer has killed several calls in a row, or may be about to.
+
+    Its first kills of a job then don't count, so that it has pauses in which it tries other calls.
+    """
+    is_on_trial = facts.computer not in facts.proven and len(facts.earlier) < MOST - 1
+    return _is_only_killer(facts) and (facts.is_on_streak or is_on_trial)
+
+
+def _is_only_killer(facts: Facts) -> bool:
+    return all(kill.computer == facts.computer for kill in facts.earlier if kill.is_suspicious)
 
 
 def _may_divide_early(facts: Facts) -> bool:
@@ -120,7 +139,9 @@ def _may_divide_early(facts: Facts) -> bool:
 def _pause(facts: Facts, counts: bool, seconds_here: float) -> float:
     if facts.is_in_shortage:  # kills that count are thus an hour apart, and an hour's shortage fails no call
         return min(doubling_pause(seconds_here), LONGEST_PAUSE)
-    return 0.0 if counts else doubling_pause(seconds_here)
+    # Before its last try, an unproven computer gets the time to kill other calls, too (_may_be_faulty).
+    is_on_trial = facts.has_further_computer and facts.computer not in facts.proven
+    return 0.0 if counts and not (is_on_trial and _is_only_killer(facts)) else doubling_pause(seconds_here)
 
 
 def doubling_pause(seconds: float) -> float:

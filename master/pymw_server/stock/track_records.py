@@ -41,6 +41,17 @@ _DONE_ELSEWHERE = f"""
     SELECT 1 FROM result r JOIN result other ON other.workunitid = r.workunitid
     WHERE r.hostid = %s AND {_OF_PROGRAM} AND {_HAS_FAILED} AND r.received_time > %s
     AND {is_success("other")} LIMIT 1"""
+_FIRST_SUBMISSION = "SELECT MIN(create_time) FROM workunit WHERE name LIKE %s ESCAPE '|'"
+
+
+def first_submission(rows: Rows, job: str) -> float:
+    """Return the unix time at which the program of a job has submitted its first. Raises ProjectError."""
+    ((created,),) = rows(_FIRST_SUBMISSION, (_names_like(job),))
+    return float(created or 0)
+
+
+def _names_like(job: str) -> str:
+    return batch_of(job).replace("_", "|_") + "|_%"
 
 
 class TrackRecord:
@@ -49,7 +60,7 @@ class TrackRecord:
     def __init__(self, rows: Rows, host: int, job: str) -> None:
         self._rows = rows
         self._host = host
-        self._names = batch_of(job).replace("_", "|_") + "|_%"
+        self._names = _names_like(job)
         successes = rows(_LAST_SUCCESS, (host, self._names))
         self.is_proven = bool(successes)
         self._last_success = successes[0][0] if successes else -1

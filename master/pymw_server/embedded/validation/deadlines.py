@@ -224,16 +224,22 @@ def possible_takers(
 
 
 def has_further_computer(
-    db: sqlite3.Connection, one_result_per_account: bool, workunit: int, tried: Collection[int], now: float
+    db: sqlite3.Connection,
+    one_result_per_account: bool,
+    workunit: int,
+    tried: Collection[int],
+    now: float,
+    recent: float = PATIENCE,
 ) -> bool:
     """Return whether a workunit that has failed on the computers `tried` should wait for another one.
 
+    Only computers count that have asked in the last `recent` seconds.
     One that has been idle beside it for a day is not going to take it: it may be suspended, or want no tasks.
     """
     job, since = _job(db, workunit), now - PATIENCE
     (first_report,) = db.execute(_FIRST_REPORT, (workunit,)).fetchone()
     has_waited = first_report is not None and first_report < since
-    for host in possible_takers(db, one_result_per_account, workunit, now, PATIENCE):
+    for host in possible_takers(db, one_result_per_account, workunit, now, recent):
         if host in tried or not workload.is_large_enough(db, host, job):
             continue
         if not has_waited or db.execute(_WORKS, (host, since)).fetchone():

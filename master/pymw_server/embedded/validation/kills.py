@@ -9,6 +9,7 @@ import math
 import sqlite3
 from collections.abc import Sequence
 from dataclasses import replace
+from functools import partial
 
 from pymw.boinc.protocol.statuses import ErrorMask
 from pymw_worker.boinc import exit_codes
@@ -27,6 +28,7 @@ _KILLS = f"SELECT host, received, cause FROM result WHERE workunit = ? AND {IS_K
 _WORKUNIT = f"""
 SELECT {program_of("workunit")} AS program, function, min_quorum, calls,
     (SELECT lease FROM program WHERE program.name = {program_of("workunit")}) AS lease,
+    coalesce((SELECT min(created) FROM function_tally WHERE program = {program_of("workunit")}), 0) AS began,
     EXISTS (SELECT 1 FROM result WHERE workunit = workunit.id AND ({IN_PROGRESS} OR {SUCCESS})) AS may_succeed
 FROM workunit WHERE id = ?"""
 _RESULT = """
@@ -87,13 +89,17 @@ def _facts(
     job = db.execute(_WORKUNIT, (workunit,)).fetchone()
     known = [Kill(row["host"], row["received"], row["cause"] != Cause.SHORTAGE.value) for row in earlier]
     killers = {host, *(kill.computer for kill in known if kill.is_suspicious)}
+    has_further_computer = partial(deadlines.has_further_computer, db, per_account, workunit, killers, now)
+    recent = min(max(0.0, now - job["began"]) + _ACTIVE, kills.PATIENCE)  # the clock may have been set back
+    has_present_computer = has_further_computer(recent)
     return Facts(
         computer=host,
         time=now,
         earlier=known,
         is_on_streak=(job["program"], job["function"]) in streaks.of_kills(db, host),
         proven={killer for killer in killers if streaks.is_proven(db, workunit, killer)},
-        has_further_computer=deadlines.has_further_computer(db, per_account, workunit, killers, now),
+        has_further_computer=has_present_computer or has_further_computer(kills.PATIENCE),
+        has_left_before=not has_present_computer,
         may_succeed_elsewhere=bool(job["may_succeed"]),
         quorum=job["min_quorum"],
         calls=job["calls"],

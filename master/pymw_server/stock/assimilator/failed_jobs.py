@@ -19,7 +19,7 @@ from pymw_server.protocol import kills, missing_modules
 from pymw_server.protocol.kills import Facts, Kill, Verdict
 from pymw_server.stock.database import Database, marks
 from pymw_server.stock.jobs_table import SILENCE
-from pymw_server.stock.track_records import HOST, TrackRecord, is_success
+from pymw_server.stock.track_records import HOST, TrackRecord, first_submission, is_success
 
 _MOST_EXCUSED = 100  # failures that do not count towards max_total_results, as on an embedded project
 _LAYER = re.compile(f"<open_name>{LAYER}[0-9a-f]+<".encode())  # not the list of layers
@@ -166,6 +166,7 @@ class FailedJob:
             is_on_streak=self._record(result.host).is_on_streak(),
             proven={killer for killer in killers if self._record(killer).is_proven},
             has_further_computer=has_further_computer,
+            has_left_before=has_further_computer and self._has_left_before(self._tried - spared),
             may_succeed_elsewhere=is_early or any(each.may_succeed for each in self._results),
         )
 
@@ -223,6 +224,11 @@ class FailedJob:
         since = self._now - kills.PATIENCE
         arguments = (since, list(tried), self._memory, self._app, since)
         return bool(self._database.rows(f"{_ASKED} AND {_WORKS} LIMIT 1", arguments))
+
+    def _has_left_before(self, tried: Collection[int]) -> bool:
+        """Return Facts.has_left_before."""
+        began = first_submission(self._database.rows, self._name)
+        return not self._has_asked(tried, max(0.0, self._now - began) + SILENCE)
 
     def _has_asked(self, tried: Collection[int], seconds: float) -> bool:
         """Return whether another computer with enough memory has asked in the last seconds."""

@@ -4,9 +4,9 @@ When a client asks a job to quit, it notes the ids of the job's descendants. It 
 process ends, and again when the restarted job ends, perhaps hours later (client/app_control.cpp). By then
 they may be those of any process of the client's user. So the worker runs in a tree of its own:
 
-    client ─ stand-in           passes signals on, and ends as the worker has
-                ╎ pipes
-    init ─── holder ─ worker ─ task
+    client - stand-in           passes signals on, and ends as the worker has
+                : pipes
+    init --- holder - worker - task
 
 The holder is an orphan, because the go-between that starts it ends at once. It is the worker's parent, so it
 learns how the worker has ended, even by a crash. The worker's reports name the holder to the client

@@ -10,8 +10,6 @@ the usual ways to reach one raise as well: as an attribute of its module or clas
 names it. pymw/programs/graph/withheld.py chooses the variables.
 """
 
-from __future__ import with_statement
-
 import dis
 import sys
 import types
@@ -145,6 +143,10 @@ def _refuse_calls(function, message):
 
 
 def _set_code(function, code):
-    with warnings.catch_warnings():  # novm
+    catcher = warnings.catch_warnings()  # novm
+    catcher.__enter__()
+    try:
         warnings.simplefilter("ignore")  # Python 3.13 warns if only one of the two codes is a generator's
         function.__code__ = code
+    finally:
+        catcher.__exit__(None, None, None)

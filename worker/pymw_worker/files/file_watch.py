@@ -201,6 +201,8 @@ class Watch(object):
 
     def _check_withheld(self, use, name):
         """Raise RuntimeError if the task has looked for a file that its program has kept back."""
+        if self._withheld.is_empty():  # the usual case, which must not pay for looking at the callers
+            return
         kinds = list(withheld.KINDS)
         if is_absolute(name):  # a rehearsal finds the program's own file there, but a volunteer would not
             name, kinds = below(name, self._homes), [withheld.GUESSES]

@@ -77,6 +77,10 @@ class Lists(object):
         self._listdir, self._open = os.listdir, open
         self._by_name = {}
 
+    def is_empty(self):
+        """Return whether the task has no list."""
+        return not self._read()
+
     def check_name(self, name, kinds):
         """Raise RuntimeError if a list of these kinds has a file that is missing, or a listed folder."""
         for kind, hashes in self._read():

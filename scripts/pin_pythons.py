@@ -6,7 +6,7 @@ from typing import Any
 
 from pymw_packager import tools
 from pymw_packager.interpreters import wheels
-from pymw_packager.interpreters.conda import channel
+from pymw_packager.interpreters.conda import channel, condarc
 from pymw_packager.interpreters.conda.targets import (
     CONSTRAINTS,
     TARGETS,
@@ -52,7 +52,7 @@ async def _newest_build(gateway: Any, sources: list[str], release: str) -> Any:
 async def _pins() -> str:
     rattler = tools.load("py-rattler", "rattler")
     gateway = rattler.Gateway()
-    sources = channel.addresses(channel.conda_settings(), PlainProgress().say)[:1]
+    sources = channel.addresses(condarc.settings(), PlainProgress().say)[:1]
     solved = {
         (name, minor): await _solve(rattler, gateway, sources, name, f"{minor}.*")
         for name in TARGETS

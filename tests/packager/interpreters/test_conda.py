@@ -16,7 +16,7 @@ from pymw_packager.errors import FetchError, FormatError, InterpreterError
 from pymw_packager.executables.missing_libraries import LibrarySearch
 from pymw_packager.files import sha256_of
 from pymw_packager.interpreters import library, wheels
-from pymw_packager.interpreters.conda import channel, parts, targets
+from pymw_packager.interpreters.conda import channel, condarc, parts, targets
 from pymw_packager.progress import Progress
 from pymw_packager.recipes import Recipe
 
@@ -139,6 +139,8 @@ def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     tools.load("packageurl-python", "packageurl", quiet)
     for name in ("CONDA_CHANNEL_ALIAS", "CONDARC", "MAMBA_ROOT_PREFIX", "XDG_CONFIG_HOME", "PIXI_HOME"):
         monkeypatch.delenv(name, raising=False)
+    for name in ("CONDA_PREFIX", "CONDA_EXE", "CONDA_ROOT"):
+        monkeypatch.delenv(name, raising=False)
     monkeypatch.setenv("HOME", str(tmp_path))
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     return tmp_path
@@ -181,10 +183,33 @@ def test_the_users_mirror_is_used(file: str, text: str, home: Path, pin: channel
     (usual,) = channel.addresses({}, quiet)
     (home / file).parent.mkdir(parents=True, exist_ok=True)
     (home / file).write_text(text.format(mirror=mirror, usual=usual, disk=(home / "served").as_uri()))
-    assert usual not in channel.addresses(channel.conda_settings(), quiet)
+    assert usual not in channel.addresses(condarc.settings(), quiet)
     (fetched,) = channel.fetch([pin], quiet)
     assert fetched.read_bytes() == b"a package"
     assert channel.fetch([pin], pytest.fail) == [fetched], "it was kept"
+
+
+def test_conda_s_search_path_is_followed_and_merged(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    variables = {
+        "CONDA_EXE": "base/bin/conda",
+        "XDG_CONFIG_HOME": "xdg",
+        "CONDA_PREFIX": "env",
+        "CONDARC": "own",
+    }
+    for name, path in variables.items():
+        monkeypatch.setenv(name, str(home / path))
+    files = ["base/.condarc", "base/condarc.d/a.yml", "base/condarc.d/b.yaml", "xdg/conda/condarc"]
+    files += [".config/conda/condarc.d/a.yml", ".conda/condarc", ".condarc", "env/.condarc", "own"]
+    for file in [*files, "base/condarc.d/a.yml.bak"]:
+        (home / file).parent.mkdir(parents=True, exist_ok=True)
+        (home / file).write_text(
+            f"channel_alias: {file}\nchannels: [{file}, all]\ncustom_channels:\n  {file}: 1\n"
+            f"ssl_verify: {file}  #!final\n"
+        )
+    settings = condarc.settings()
+    assert (settings["channel_alias"], settings["ssl_verify"]) == ("own", files[0])
+    assert settings["channels"][: len(files) + 1] == ["own", "all", *reversed(files[:-1])]
+    assert list(settings["custom_channels"])[-len(files) :] == files
 
 
 def test_without_settings_the_solvers_address_is_known_without_the_solver(

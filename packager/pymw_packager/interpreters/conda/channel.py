@@ -4,7 +4,6 @@
 # ruff: noqa: PLC0415
 
 import os
-import sys
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from importlib import import_module
@@ -14,8 +13,9 @@ from typing import Any, NamedTuple
 from pymw_worker.system import durable
 
 from pymw_packager import cache, downloads, tools
-from pymw_packager.errors import FetchError, FormatError
-from pymw_packager.files import error_context, read_text
+from pymw_packager.errors import FetchError
+from pymw_packager.files import error_context
+from pymw_packager.interpreters.conda import condarc
 from pymw_packager.plurals import counted
 from pymw_packager.threads import in_parallel
 
@@ -88,7 +88,7 @@ class Mirror:
         from pymw_packager.downloader import Downloader
 
         self.only_https = only_https
-        settings = conda_settings()
+        settings = condarc.settings()
         self.addresses = addresses(settings, say)
         verify = os.environ.get("CONDA_SSL_VERIFY", settings.get("ssl_verify"))
         self._downloader = Downloader(
@@ -158,14 +158,10 @@ def pixi_files() -> list[Path]:
     """Return the paths at which the solver may find pixi's settings, on any system."""
     home = Path.home()
     parents = [Path("/etc"), Path("C:/ProgramData"), home / ".config", home / "Library/Application Support"]
-    parents += _folders_in("PROGRAMDATA", "APPDATA", "XDG_CONFIG_HOME")
+    parents += condarc.folders_in("PROGRAMDATA", "APPDATA", "XDG_CONFIG_HOME")
     folders = [parent / tool for parent in parents for tool in ("pixi", "rattler")]
-    folders += [home / ".pixi", home / ".rattler", *_folders_in("PIXI_HOME", "RATTLER_HOME")]
+    folders += [home / ".pixi", home / ".rattler", *condarc.folders_in("PIXI_HOME", "RATTLER_HOME")]
     return [folder / "config.toml" for folder in folders]
-
-
-def _folders_in(*variables: str) -> list[Path]:
-    return [Path(os.environ[name]) for name in variables if os.environ.get(name)]
 
 
 def _addresses_by_solver(say: Say) -> list[str]:
@@ -176,27 +172,3 @@ def _addresses_by_solver(say: Say) -> list[str]:
         if f"{usual}/".startswith(original := f"{original.rstrip('/')}/"):
             return [f"{mirror.rstrip('/')}/{usual[len(original) :]}".rstrip("/") for mirror in mirrors]
     return [usual]
-
-
-def conda_settings() -> dict[str, Any]:
-    """Return the settings of conda and mamba; later files override earlier ones, and variables all.
-
-    Raises:
-        FormatError: a file is not YAML.
-    """
-    system = Path(os.environ.get("PROGRAMDATA", "/etc"), "conda")
-    home = Path.home()
-    roots = _folders_in("CONDA_ROOT", "MAMBA_ROOT_PREFIX")
-    folders = [system, *roots, home / ".config/conda", home / ".conda", home, Path(sys.prefix)]
-    files = [folder / name for folder in folders for name in (".condarc", "condarc", ".mambarc")]
-    files += [Path(os.environ[name]) for name in ("CONDARC", "MAMBARC") if os.environ.get(name)]
-    settings: dict[str, Any] = {}
-    for file in filter(Path.is_file, files):
-        yaml = tools.load("pyyaml", "yaml")
-        try:
-            settings |= yaml.safe_load(os.path.expandvars(read_text(file))) or {}
-        except (yaml.YAMLError, TypeError, ValueError) as error:
-            raise FormatError(f"{file} is not a valid file of conda's settings; correct it.") from error
-    if alias := os.environ.get("CONDA_CHANNEL_ALIAS") or os.environ.get("MAMBA_CHANNEL_ALIAS"):
-        return {"channel_alias": alias, "ssl_verify": settings.get("ssl_verify")}
-    return settings

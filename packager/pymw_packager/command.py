@@ -91,7 +91,8 @@ def _write_utf_8() -> None:
 
 def complain(program: str, sentence: str) -> None:
     """Print an error on stderr."""
-    print(f"{program}: {sentence.removesuffix('.')}.", file=sys.stderr)
+    stop = "" if sentence.endswith((".", "?")) else "."
+    print(f"{program}: {sentence}{stop}", file=sys.stderr)
 
 
 def print_json(facts: Any) -> None:

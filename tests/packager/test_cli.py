@@ -69,6 +69,10 @@ def test_what_cannot_be_done_is_one_sentence(arguments: list[str], text: str, tm
     assert list(tmp_path.iterdir()) == []
 
 
+def test_a_question_ends_with_its_mark(tmp_path: Path) -> None:
+    assert run("--platform", "linux", cwd=tmp_path).stderr.endswith("-linux-gnu?\n")
+
+
 def test_1_9_does_not_pass_for_the_version_after_1_10(tmp_path: Path) -> None:
     assert run(*LINUX, "--app-version", "1.10", "--output", tmp_path).returncode == 0
     asked = sentence(run(*LINUX, "--app-version", "1.9", "--output", tmp_path))

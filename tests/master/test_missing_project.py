@@ -59,7 +59,7 @@ def test_doctor_and_create_point_to_the_project_that_exists(project, monkeypatch
 def test_the_status_of_a_run_points_to_that_of_a_project(project, monkeypatch, capsys):
     monkeypatch.chdir(project.parent)
     assert commands.main(["status", "lab"]) == 2
-    assert "use `pymw project status lab`" in capsys.readouterr().err
+    assert "not a run: `pymw project status lab`" in capsys.readouterr().err
 
 
 def test_without_one_nearby_a_new_project_is_the_last_advice(project, tmp_path, monkeypatch):

@@ -17,10 +17,9 @@ from pymw_packager.command import FAILED, FAULTY, OK
 from pymw_packager.plurals import counted
 from pymw_packager.user_path import user_path
 
-from pymw.errors import RunError
 from pymw.runs import run_folder, run_status
 from pymw.system import files
-from pymw.terminal import as_path, typed, visible
+from pymw.terminal import as_path, visible
 
 if TYPE_CHECKING:
     from pymw.runs.loaded import KeptTask
@@ -99,7 +98,6 @@ def _shown_name(name: str, parent: Path) -> str:
 
 def _status(options: argparse.Namespace) -> int:
     folder = run_folder.find(options.run)
-    _check_not_a_project(options.run, folder)
     facts = run_status.status(folder)
     facts["project"] = None
     failed = facts["failed"]
@@ -116,16 +114,6 @@ def _status(options: argparse.Namespace) -> int:
 
         runs_tables.print_status(facts)
     return FAULTY if failed else OK
-
-
-def _check_not_a_project(name: str, folder: Path) -> None:
-    """Raise RunError if the user has named a project, and no run has the same name."""
-    if os.path.isfile(folder / run_folder.DATABASE):  # noqa: PTH113  Path's raises an error without permission
-        return
-    from pymw_packager import project_paths
-
-    if os.path.isfile(Path(name, project_paths.SETTINGS)):  # noqa: PTH113
-        raise RunError(f"{name} is a project, not a run: use `pymw project status {typed(name)}`")
 
 
 def _export(options: argparse.Namespace) -> int:

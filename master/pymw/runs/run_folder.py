@@ -15,13 +15,14 @@ from os import PathLike
 from pathlib import Path
 from typing import Any
 
-from pymw_packager import locks
+from pymw_packager import locks, project_paths
 from pymw_packager.user_path import user_path
 from pymw_worker.system import durable
 
 from pymw.errors import RunError
 from pymw.files.file_names import RUN_DATABASE, RUNS_FOLDER
 from pymw.system import claims, files, full_disks
+from pymw.terminal import typed
 
 DATABASE, LOCK, OWNER = RUN_DATABASE, "lock", "owner.json"
 CLAIMS = f"{LOCK}.claims"  # `check` of every release accepts the names that begin like the lock's
@@ -82,6 +83,17 @@ def check(folder: Path) -> None:
                 )
             return
         _check_head(folder)
+
+
+def refuse_project(folder: Path) -> None:
+    """Raise a RunError if the user has named a project instead of a run, as in `pymw cancel lab`."""
+    named = Path(folder.name) if folder.parent == parent() else folder
+    # Unlike Path's methods, these raise no error for a folder that we may not enter.
+    if os.path.isfile(named / project_paths.SETTINGS) and not os.path.lexists(folder / DATABASE):  # noqa: PTH113
+        raise RunError(
+            f"{named} is a project, not a run: `pymw project status {typed(named)}` shows its programs, and "
+            f"`pymw project cancel {typed(named)} --batch NAME` cancels one. `pymw runs` lists the runs"
+        )
 
 
 def _check_head(folder: Path) -> None:

@@ -403,6 +403,7 @@ def open_to_read(folder: Path) -> sqlite3.Connection:
 
     Its view `newest` has the tasks of the newest versions of functions.
     """
+    run_folder.refuse_project(folder)
     run_folder.check(folder)
     if not run_folder.is_run(folder):
         raise RunError(f"cannot find a run in {folder.absolute()}: {run_folder.IF_NOT_FOUND}")

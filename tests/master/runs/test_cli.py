@@ -189,6 +189,16 @@ def test_errors_are_reported_in_one_sentence(runs: Path, arguments: list[str], w
     assert re.fullmatch(r"pymw: [^\n]+\.\n", done.stderr)
 
 
+@pytest.mark.parametrize("arguments", [["cancel", "lab"], ["cancel", "./lab"], ["status", "lab"]])
+def test_a_project_in_the_place_of_a_run_leads_to_its_commands(arguments: list[str], tmp_path: Path) -> None:
+    (tmp_path / "lab").mkdir()
+    (tmp_path / "lab/pymw_project.toml").touch()
+    done = pymw(*arguments, cwd=tmp_path)
+    assert done.returncode == 2
+    assert "lab is a project, not a run: `pymw project status lab`" in done.stderr
+    assert "`pymw project cancel lab --batch NAME`" in done.stderr
+
+
 def test_status_gives_the_program_s_account_of_its_tasks(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -159,6 +159,11 @@ def test_any_name_and_any_letter_arrive_in_an_ascii_locale(here: Path, interface
         (["--", "./sim", "{.}", ":::", 1], "{.} is not supported"),
         (["--", "./sim", ":::+", 1], ":::+ is not supported"),
         (["--", "./nothing", ":::", 1], "cannot find the program ./nothing"),
+        (
+            ["--", "sort {} | uniq", ":::", 1],
+            "named 'sort {} | uniq': to run this as a command line, add --shell",
+        ),
+        (["--", "./sim {} > a/b", ":::", 1], "add --shell"),
         (["--", "./sim", "{2}", ":::", 1], "sim has {2}, but got 1 arguments"),
         (["--", "./sim", "::::", "nothing"], "nothing: No such file"),
         (["--from", "sim", "--", "./sim"], "the command names no column"),
@@ -174,6 +179,22 @@ def test_mistakes_are_reported_in_one_sentence(here: Path, words: list[object], 
     done = pymw(here, "map", *words)
     assert (done.returncode, done.stdout, done.stderr.count("\n")) == (2, "", 1), done.stderr
     assert message in done.stderr
+
+
+@pytest.mark.parametrize(
+    ("words", "is_noted"),
+    [
+        (["{}", "|", "sort"], True),
+        (["bad", ">", "{}"], True),
+        ([">", "{}"], False),
+        (["-d", "|", "{}"], False),
+    ],
+)
+def test_a_shell_s_operator_is_an_argument(here: Path, words: list[str], is_noted: bool) -> None:
+    (here / "my sim").symlink_to("sim")
+    done = pymw(here, "map", "-n", 1, "--", "./my sim", *words, ":::", 1)
+    assert len(results(done)) == 1
+    assert ("for pipes and redirections, add --shell" in done.stderr) is is_noted
 
 
 def test_the_same_command_does_not_take_for_input_what_its_tasks_have_written(here: Path) -> None:

@@ -19,7 +19,7 @@ from pymw_packager.user_path import user_path
 from pymw_worker.gpu.cards import TITLES
 from pymw_worker.wrappers.command import EXACT
 
-from pymw.cli import map_arguments, map_columns
+from pymw.cli import map_arguments, map_columns, map_shell
 from pymw.cli.map_inputs import Inputs
 from pymw.cli.map_output import Printer
 from pymw.cli.retry import add_interface_to, chosen
@@ -163,6 +163,8 @@ def _map(options: argparse.Namespace) -> int:
         raise ArgumentError(f"{unknown[0]} is not supported: use {{}}, {{1}} or, with --from, {{NAME}}")
     if options.halt and re.match(r"(now|soon|never)(,|$)|\d$", words[0]):
         raise ArgumentError(f"--halt takes no value such as {words[0]}: it stops at the first failure")
+    if not options.shell:
+        map_shell.check_program(line[0])
     program = Command(" ".join(line) if options.shell else line, {}, options.shell, EXACT)
     calls = _rows(columns, options.decimal) if columns else _combinations(sources)
     interface = registry.named(**{"name": "multicore", **chosen(options)})
@@ -179,6 +181,8 @@ def _map(options: argparse.Namespace) -> int:
             f"{first}{f' and {len(others):,} more' if others else ''} changed while the run's tasks ran; "
             "that counts as their output, so they were not repeated: to repeat them, name another --run",
         )
+    if not options.shell and (note := map_shell.note(words, bool(tasks.failed))):
+        command.complain("pymw", note)
     if tasks.failed:
         halted = "; --halt has stopped the others" if options.halt else ""
         submitted = counted(tasks.submitted, "task has", "tasks have")

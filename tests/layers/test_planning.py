@@ -14,11 +14,18 @@ from pathlib import Path
 import pytest
 from pymw.boinc.protocol import project_facts
 from pymw.tasks.options import HERE
+from pymw_packager import app_version, interpreters
+from pymw_packager import cli as packager
 from pymw_packager.errors import IncompleteError, PostponedError, UsageError
-from pymw_packager.interpreters import pip
+from pymw_packager.interpreters import offer, pip
 from pymw_packager.layers import store, xz
 from pymw_packager.layers.plan import Plan
+from pymw_packager.layers.planner import Planner
 from pymw_packager.layers.targets import Target
+from pymw_packager.layers.wanted import Request
+from pymw_packager.progress import Progress
+from pymw_packager.warn_once import WarnOnce
+from pymw_platforms import all_platforms
 from pymw_server.stock.setup import cli
 
 from tests.embedded.conftest import make_certificate
@@ -487,6 +494,29 @@ def test_without_layers_a_warning_names_the_difference_and_the_remedy(own, site,
     (warning,) = caplog.messages
     assert f"fitter is 2.0 here and {there} there" in warning
     assert warning.endswith(f"pymw_setup --upgrade --python-version {HERE} --package fitter==2.0")
+
+
+@pytest.mark.parametrize("minor", [HERE, "3.12"])
+def test_the_packager_accepts_each_printed_command(index, site, tmp_path, caplog, monkeypatch, minor):
+    install(site, index.add("fitter", "2.0", tag=FOR_LINUX))
+    targets = [Target(platform.name, takes_layers=True) for platform in all_platforms()]
+    platforms = " ".join(f"--platform {target.platform}" for target in targets)
+    planner = Planner(minor, lambda: f"pymw-package {platforms} --output apps", WarnOnce())
+    planner.plan(Request(minor, frozenset(["fitter"])), targets)
+    built = []
+
+    def build(platform, source, version, requirements, *_, **__):
+        assert version in offer.minors(platform.name)
+        assert requirements == (("fitter",) if platform.interpreter == "debian" else ("fitter==2.0",))
+        built.append(platform.name)
+
+    monkeypatch.setattr(interpreters, "build", build)  # the downloads
+    monkeypatch.chdir(tmp_path)
+    for command in re.findall("pymw-package (.*)", "\n".join(caplog.messages)):
+        for recipe in packager._recipes(packager._parser().parse_args(shlex.split(command))):
+            app_version._runtime(recipe, tmp_path, Progress())
+    assert built == [target.platform for target in targets if minor in offer.minors(target.platform)]
+    assert "no Python for i686-apple-darwin to build them into, so its volunteers must" in caplog.text
 
 
 def test_the_remedy_is_a_valid_command_that_keeps_the_packages_of_other_programs(tmp_path, caplog):

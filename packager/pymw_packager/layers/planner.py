@@ -161,7 +161,8 @@ class Planner:
             elif not why:
                 with_layers.append(target)
             elif request.is_explicit and (missing := without_layers.missing(wanted, target)):
-                draft.lacking[target.platform] = f"{why}, and it lacks {missing}{remedy.sentence(wanted)}"
+                advice = remedy.sentence(wanted, target)
+                draft.lacking[target.platform] = f"{why}, and it lacks {missing}{advice}"
             else:
                 self._warn(without_layers.warning(wanted, target, why, remedy))
                 draft.as_it_is[target.platform] = Environment(target.minor or minor, versions=target.packages)

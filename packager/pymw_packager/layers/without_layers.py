@@ -26,13 +26,18 @@ class Remedy:
     minor: str
     targets: Sequence[Target]
 
-    def sentence(self, wanted: Wanted) -> str:
-        """Return the sentence with the whole command, after a full stop; "" if none would help."""
+    def sentence(self, wanted: Wanted, target: Target) -> str:
+        """Return how a platform gets the packages, after a full stop; "" if nothing would help."""
         if wanted.conda:
             return ""
+        obstacle, can_pass = self._obstacle(target)
+        if not can_pass:
+            return obstacle
         own = _versions(wanted)
+        command, is_for_one = self._command_for(target)
         # A new app version has only what its command names, and other programs need the present packages.
-        present = {name: version for target in self.targets for name, version in target.packages.items()}
+        rebuilt = [target] if is_for_one else self.targets
+        present = {name: version for each in rebuilt for name, version in each.packages.items()}
         requests = {name: f"{name}=={own.get(name) or version}" for name, version in present.items()}
         words = ["--python-version", self.minor]
         if wanted.statement:
@@ -43,24 +48,30 @@ class Remedy:
         for name, requirement in wanted.named.items():
             is_plain = name in wanted.installed and not (requirement.specifier or requirement.extras)
             requests[name] = _request(wanted, name) if is_plain else str(requirement)
+        if is_for_one and _takes_debians(target):  # with a version, Debian's would not do
+            compiled = [name for name in requests if _may_be_compiled(wanted, name)]
+            requests |= {name: name for name in compiled if " @ " not in requests[name]}
         if requests:
             words += ["--package", *sorted(requests.values())]
-        return without_passwords(
-            f"{self._obstacle()}. To build them in: {self.command()} {shlex.join(words)}"
-        )
+        return without_passwords(f"{obstacle}. To build them in: {command} {shlex.join(words)}")
 
     def from_debian(self, wanted: Wanted, target: Target, lacking: Collection[str]) -> str:
         """Return what `sentence` does, for packages that have no wheels for a 32-bit Linux."""
-        platform = pymw_platforms.load(target.platform)
         installed = wanted.installed
         are_releases = all(name in installed and not installed[name].address for name in lacking)
-        if not (platform.debian_architecture and platform.bits == 32 and are_releases):
+        if not (_takes_debians(target) and are_releases):
             return ""
+        if target.minor == self.minor and all(name in target.packages for name in lacking):
+            built_in = " and ".join(f"{name} {target.packages[name]}" for name in sorted(lacking))
+            return f". Its app version has {built_in}: allow that version"
+        obstacle, can_pass = self._obstacle(target)
+        if not can_pass:
+            return obstacle
         # Other programs need the present packages. Pure ones can travel, and Debian may name them otherwise.
-        present = [name for name in target.packages if name not in installed or not installed[name].is_pure]
-        command, count = re.subn(r"( --platform \S+)+", f" --platform {platform.name}", self.command())
+        present = [name for name in target.packages if _may_be_compiled(wanted, name)]
+        command, is_for_one = self._command_for(target)
         words = ["--python-version", self.minor]
-        if not count:  # it builds the other platforms too, from newer wheels
+        if not is_for_one:  # it builds the other platforms too, from newer wheels
             words.append("--allow-different-versions")
         words += ["--package", *sorted({*lacking, *present})]  # with a version, Debian's would not do
         return (
@@ -68,13 +79,37 @@ class Remedy:
             f"`{command} {shlex.join(words)}` on the project's server, and then start this program again"
         )
 
-    def _obstacle(self) -> str:
-        """Return why the command would be refused, after a full stop; "" if it would not."""
-        from pymw_packager.interpreters import offer  # noqa: PLC0415  slow to import
+    def _command_for(self, target: Target) -> tuple[str, bool]:
+        """Return the command's beginning, and whether it builds only this platform. Others may be refused."""
+        command = self.command()
+        if target not in self.targets:  # the project does not describe them
+            return command, False
+        command, count = re.subn(r"( --platform \S+)+", f" --platform {target.platform}", command)
+        return command, bool(count)
 
-        changing = [target.platform for target in self.targets if target.minor != self.minor]
-        obstacle = offer.obstacle(changing, self.minor)
-        return f". {obstacle}" if obstacle else ""
+    def _obstacle(self, target: Target) -> tuple[str, bool]:
+        """Return why the command would be refused, after a full stop, and whether that advice cures it."""
+        from pymw_packager.interpreters import offer  # noqa: PLC0415  slow to import
+        from pymw_packager.interpreters.conda import unpinned  # noqa: PLC0415
+
+        if target not in self.targets or self.minor in offer.minors(target.platform):
+            return "", True
+        if not (offer.minors(target.platform) or target.python):
+            return (
+                f". PyMW has no Python for {target.platform} to build them into, so its volunteers must "
+                "install them in their own Python"
+            ), False
+        return f". {offer.lack(target.platform, self.minor)}", unpinned.may_exist(target.platform, self.minor)
+
+
+def _takes_debians(target: Target) -> bool:
+    """Return whether it is for a 32-bit Linux, whose compiled packages come from Debian."""
+    platform = pymw_platforms.load(target.platform)
+    return bool(platform.debian_architecture) and platform.bits == 32
+
+
+def _may_be_compiled(wanted: Wanted, name: str) -> bool:
+    return name not in wanted.installed or not wanted.installed[name].is_pure
 
 
 def warning(wanted: Wanted, target: Target, why: str, remedy: Remedy) -> str:
@@ -91,7 +126,9 @@ def warning(wanted: Wanted, target: Target, why: str, remedy: Remedy) -> str:
         differences.append("conda's packages are missing there")
     if not differences:
         return ""
-    return f"no layers for {target.platform}: {why}. {'; '.join(differences)}{remedy.sentence(wanted)}"
+    return (
+        f"no layers for {target.platform}: {why}. {'; '.join(differences)}{remedy.sentence(wanted, target)}"
+    )
 
 
 def missing(wanted: Wanted, target: Target) -> str:

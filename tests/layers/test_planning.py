@@ -393,6 +393,20 @@ def test_a_package_without_a_wheel_for_32_bit_linux_leads_to_debians(index, site
     assert "1.0" in caplog.messages[-1]
 
 
+@pytest.mark.parametrize("is_stated", [False, True])
+def test_the_version_that_debian_has_built_in_can_be_named(index, site, tmp_path, is_stated):
+    install(site, index.add("fitter", "2.0", tag=FOR_LINUX))
+    index.add("fitter", "1.0", tag=FOR_LINUX)
+    narrow = replace(LINUX, platform="i686-pc-linux-gnu", packages={"fitter": "1.0"})
+    (tmp_path / "requirements.txt").write_text("fitter==1.0")
+    asked = {"file": tmp_path / "requirements.txt"} if is_stated else {"packages": ["fitter==1.0"]}
+    made = plan(narrow, LINUX, **asked)
+    assert [each.versions["fitter"] for each in made.platforms.values()] == ["1.0", "1.0"]
+    assert packages_for(made, narrow) == set()
+    with pytest.raises(IncompleteError, match=r"Its app version has fitter 1\.0: allow that version"):
+        plan(narrow, packages=["fitter==1.5"])
+
+
 def test_a_dropped_connection_and_a_full_disk_postpone(index, site, server, monkeypatch):
     install(site, index.add("fitter"))
     monkeypatch.setenv("PIP_INDEX_URL", f"{server.url}/index")

@@ -70,6 +70,7 @@ class Chooser:
         self._asked = Asked.of(wanted.statement, wanted.named.values(), self._markers)
         self._sources = Sources(wanted, destination, releases, self._asked.settings)
         self._found: dict[str, Source | WithheldError | NoWheelError] = {}  # for installed distributions
+        self._without_wheel: set[str] = set()  # built-in packages that pip has not found
 
     def choose(self) -> Choice:
         """Return all packages; if that fails, those without the optional ones that are to blame."""
@@ -106,6 +107,9 @@ class Chooser:
             try:
                 resolution = self._resolve(ordered)
             except NoWheelError as error:
+                if built_in := self._built_in_instead():
+                    self._without_wheel |= built_in
+                    return self._complete(roots)
                 choice.lacking[error.package or "pip"] = str(error).rstrip(".")
                 break
             chosen = map(Requirement, [*resolution.wheels, *resolution.present])
@@ -148,12 +152,27 @@ class Chooser:
     def _is_provided(self, name: str) -> bool:
         """Return whether the task's Python has a package that need not be the program's."""
         wanted = self._wanted
-        if name in wanted.of_conda:
+        if name in wanted.of_conda or name in self._without_wheel:
             return True
         version = self._destination.built_in.get(name)
         if version is None or not self._asked.allows(name, version):
             return False
         return (wanted.statement is not None and wanted.conda is not None) or name not in wanted.installed
+
+    def _built_in_instead(self) -> set[str]:
+        """Return the packages of which the user wants the app version's release, and not the installed one.
+
+        pip is asked first, because a private wheel may have the same version. But Debian's have no wheel.
+        """
+        installed = self._wanted.installed
+        return {
+            name
+            for name, version in self._destination.built_in.items()
+            if name in installed
+            and not self._is_provided(name)
+            and self._asked.allows(name, version)
+            and not self._asked.allows(name, installed[name].version)
+        }
 
     def _is_as_installed(self, name: str, wheels: dict[str, Path]) -> bool:
         """Return whether tasks get the program's own copy of a package, or that release's wheel."""

@@ -61,7 +61,7 @@ def test_what_was_compiled_here_travels_if_it_needs_nothing_else_of_this_compute
     if is_sent:
         assert files_for(plan(LINUX), LINUX)[f"lib/{CORE}"] == content
     else:
-        with pytest.raises(IncompleteError, match="no index has a wheel"):
+        with pytest.raises(IncompleteError, match=r"fitter 1\.0 is compiled"):
             plan(LINUX)
 
 

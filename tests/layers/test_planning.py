@@ -5,6 +5,8 @@ import json
 import os
 import re
 import shlex
+import shutil
+import subprocess
 import sys
 import tarfile
 import zipfile
@@ -405,6 +407,23 @@ def test_the_version_that_debian_has_built_in_can_be_named(index, site, tmp_path
     assert packages_for(made, narrow) == set()
     with pytest.raises(IncompleteError, match=r"Its app version has fitter 1\.0: allow that version"):
         plan(narrow, packages=["fitter==1.5"])
+
+
+@pytest.mark.parametrize("is_editable", [False, True])
+def test_the_advice_for_an_own_extension_sends_its_cross_compiled_wheel(
+    own, site, tmp_path, monkeypatch, is_editable
+):
+    install(site, own.add("fitter", files={"fitter/core.so": "for Linux"}, tag=FOR_LINUX))
+    own.add("fitter", files={"fitter/core.pyd": "for Windows"}, tag=FOR_WINDOWS)
+    came_from(site, "fitter", url=site.as_uri(), dir_info={"editable": is_editable})
+    monkeypatch.setenv("PIP_FIND_LINKS", str(own.folder / "fitter"))
+    with pytest.raises(IncompleteError, match="PIP_FIND_LINKS") as refusal:
+        plan(WINDOWS)
+    command = shlex.split(re.search("`pip (.*)`", str(refusal.value))[1])
+    shutil.rmtree(site)
+    subprocess.run([sys.executable, "-m", "pip", *command, "--target", site], check=True, timeout=60)
+    made = plan(WINDOWS, packages=suggested(refusal.value))
+    assert files_for(made, WINDOWS)["lib/fitter/core.pyd"] == b"for Windows"
 
 
 def test_a_dropped_connection_and_a_full_disk_postpone(index, site, server, monkeypatch):

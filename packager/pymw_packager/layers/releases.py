@@ -221,7 +221,9 @@ class Releases:
         lines = [*settings, f"{distribution.name}=={distribution.version}"]
 
         def download() -> Path:
-            if distribution.origin or not distribution.tags:  # no index has built it
+            if distribution.origin:
+                raise _no_other_build(distribution, python)
+            if not distribution.tags:  # no index has built it
                 raise _no_wheel(distribution, python)
             own_tags = sorted(tag.platform for tag in distribution.tags)
             own_abi = wheel_tags.abi(library.RUNNING, library.FREE_THREADED)
@@ -264,6 +266,19 @@ def _no_wheel(distribution: Distribution, python: TaskPython, remedy: str = "") 
         f"release for Python {python.minor} on {python.platform.name}{remedy}."
     )
     error.package = distribution.name
+    return error
+
+
+def _no_other_build(distribution: Distribution, python: TaskPython) -> NoWheelError:
+    """Return the error for a package from a folder or a URL. Wheels with its version may have other code."""
+    name, version = distribution.name, distribution.version
+    error = NoWheelError(
+        f"{name} {version} is compiled, and was installed from a directory or a URL, so PyMW cannot tell "
+        f"which wheel has the same code for Python {python.minor} on {python.platform.name}. Put its wheels "
+        "for that platform and for this computer into the directory of PIP_FIND_LINKS, run `pip install "
+        f'--force-reinstall --no-deps --no-index {name}=={version}`, and set packages=["{name}"].'
+    )
+    error.package = name
     return error
 
 

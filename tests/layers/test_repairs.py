@@ -133,6 +133,40 @@ def test_the_package_that_an_error_names_is_added_without_those_that_were_only_t
     assert "columns" in future.log["packages"] and "speedup" not in future.log["packages"]
 
 
+WITH_A_MODEL = """
+import importlib.util, os, sys
+
+if not importlib.util.find_spec("speedup"):
+    print("speedup is not available", file=sys.stderr)
+
+def add(way):
+    name = "mini" + "lm"
+    if way == "by a compiled library":
+        raise RuntimeError(f"Load model from {name}/model.onnx failed: No such file")
+    if not os.path.exists(f"{name}/model.onnx"):
+        if way == "with a package":
+            return __import__("col" + "umns").VERSION
+        raise OSError("We couldn't connect to the hub")
+"""
+
+
+@pytest.mark.parametrize("way", ["from a folder", "by a compiled library", "with a package"])
+def test_a_missing_file_comes_before_a_package_that_was_only_tried(
+    way, master, index, site, tmp_path, monkeypatch, caplog
+):
+    install(site, index.add("frames", files={"frames/__init__.py": WITH_A_MODEL}))
+    (tmp_path / "study/minilm").mkdir(parents=True)
+    (tmp_path / "study/minilm/model.onnx").write_text("weights")
+    monkeypatch.chdir(tmp_path / "study")
+    future = master.submit(add, way)
+    if way == "with a package":
+        assert future.result(SOON) == "1.0"
+    else:
+        note = notes_of(future.exception(SOON), caplog)
+        assert future.attempts == 1 and re.search("files=.*minilm", note)
+        assert "speedup" not in note + caplog.text
+
+
 WITH_A_BUG = """
 try:
     import speedup

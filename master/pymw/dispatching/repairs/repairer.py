@@ -172,6 +172,8 @@ class Repairer:
             if not reports.has_failed(end):
                 self._note_success(task, end, reported)
                 return False
+            if reports.has_failed_for_file(end):  # and not for what its libraries have probed for
+                reported = reports.named_by_exception(end, reported)
             present = reports.packages_of(end)
             causes = self._computer.causes(reported, present)
             proven = self._computer.causes(reports.named_by_error(end, reported), present)

@@ -8,6 +8,7 @@ from typing import NamedTuple
 
 from pymw_worker.formats import missing_list
 
+from pymw.files.returning import file_report
 from pymw.tasks import ending
 from pymw.tasks.ending import Ending
 
@@ -23,6 +24,10 @@ _USUAL = re.compile(
 )
 _SEARCHED = 20_000  # characters at the end of each text
 _WORD = re.compile(r"\w+(?:[.-]\w+)*", re.ASCII)
+_NO_FILE = re.compile(r"FileNotFoundError|no.?such.?file", re.IGNORECASE)
+_OS_ERROR = re.compile(r"^(OSError|[\w.]*EntryNotFoundError)\b", re.MULTILINE)
+_OF_LIBRARY = re.compile(r"\.(so|dll|dylib)\b", re.IGNORECASE)
+_UNINDENTED = re.compile(r"^\S.*", re.MULTILINE)
 _IN_STDERR = re.compile(rf"^{re.escape(missing_list.LINE)}(.*)", re.MULTILINE)
 # The worker cannot watch other programs, such as a shell or a second Python.
 _MESSAGES = (
@@ -96,6 +101,32 @@ def named_by_error(end: Ending, reported: Iterable[Lack]) -> list[Lack]:
     text = _IN_STDERR.sub("", _all_text(end))
     words = set(_WORD.findall(text))
     return [lack for lack in reported if lack.name in words]
+
+
+def has_failed_for_file(end: Ending) -> bool:
+    """Return whether an attempt's exception is about a missing file, such as a model.
+
+    It must not ask this computer's disk: by the next job, a volunteer could tell which paths exist here.
+    """
+    messages = _messages(end)
+    if _OF_LIBRARY.search(messages):  # a package may bring that file
+        return False
+    if _NO_FILE.search(messages):
+        return True
+    findings = "".join(end.findings.lines.copy()) if end.findings else ""
+    missed = file_report.read(findings, end.facts).missed
+    # Libraries reword the error, as in "OSError: We couldn't connect to the hub".
+    return bool(missed and _OS_ERROR.search(messages))
+
+
+def named_by_exception(end: Ending, reported: Iterable[Lack]) -> list[Lack]:
+    """Return what `named_by_error` does, but not for a library's printed warnings, or its lines of code."""
+    words = set(_WORD.findall(_messages(end)))
+    return [lack for lack in reported if lack.name in words]
+
+
+def _messages(end: Ending) -> str:
+    return "\n".join([end.message[-_SEARCHED:], *_UNINDENTED.findall(end.traceback[-_SEARCHED:])])
 
 
 def _possible_plug_ins(end: Ending) -> list[Lack]:

@@ -7,6 +7,7 @@ python examples/embed_texts.py
 The texts are texts/*.txt. For volunteers, write Master("boinc", project="lab", ...) instead of "multicore".
 """
 
+import os
 from functools import cache
 from pathlib import Path
 from typing import Any
@@ -23,7 +24,10 @@ def load_model() -> tuple[Any, Any]:
     tokenizer = Tokenizer.from_file("minilm/tokenizer.json")
     tokenizer.no_padding()
     tokenizer.enable_truncation(256)
-    return tokenizer, onnxruntime.InferenceSession("minilm/onnx/model.onnx")
+    options = onnxruntime.SessionOptions()
+    # PyMW sets this variable for each task. Up to 1.23.2, onnxruntime ignores it and takes all processors.
+    options.intra_op_num_threads = int(os.environ.get("ORT_INTRA_OP_NUM_THREADS", "0"))
+    return tokenizer, onnxruntime.InferenceSession("minilm/onnx/model.onnx", options)
 
 
 def embed(text: str) -> Any:

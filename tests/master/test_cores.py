@@ -1,10 +1,16 @@
 """How many processors count as usable, with control groups of either version."""
 
 import os
+import runpy
+import sys
+from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pymw
 import pytest
 from pymw.interfaces import cores
+
+from tests.support.examples import ROOT
 
 pytestmark = pytest.mark.slow
 
@@ -87,3 +93,15 @@ def test_onnxruntime_and_rayon_share_the_cores_unless_the_user_has_set_their_thr
     monkeypatch.setenv("RAYON_NUM_THREADS", "999")
     with pymw.Master(max_workers=1) as master:
         assert list(master.map(os.getenv, names)) == [share, "999"]
+
+
+@pytest.mark.parametrize(("variable", "threads"), [("3", 3), (None, 0)])
+def test_the_guide_s_model_gets_its_threads_also_in_an_old_onnxruntime(variable, threads, monkeypatch):
+    onnxruntime = SimpleNamespace(SessionOptions=SimpleNamespace, InferenceSession=lambda _, options: options)
+    monkeypatch.setitem(sys.modules, "onnxruntime", onnxruntime)
+    monkeypatch.setitem(sys.modules, "tokenizers", Mock())
+    monkeypatch.delenv("ORT_INTRA_OP_NUM_THREADS", raising=False)
+    if variable:
+        monkeypatch.setenv("ORT_INTRA_OP_NUM_THREADS", variable)
+    _, options = runpy.run_path(str(ROOT / "examples/embed_texts.py"))["load_model"]()
+    assert options.intra_op_num_threads == threads

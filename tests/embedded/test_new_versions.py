@@ -122,3 +122,8 @@ def test_the_doctor_names_the_package_that_a_computer_lacks(
         assert (
             names.version_num(number) > db.execute("SELECT max(version_num) FROM app_version").fetchone()[0]
         )
+    with project._writing() as db:
+        db.execute("UPDATE host SET platform = 'i686-apple-darwin'")
+    assert commands.main(["doctor", str(project.folder)]) == 1
+    said = capsys.readouterr().out
+    assert "so install it on that computer" in said and "--package" not in said

@@ -11,6 +11,7 @@ from pymw.cli import sandbox_check
 from pymw.cli.doctor import check_app_version
 from pymw.cli.findings import Finding, fault, ok
 from pymw.terminal import typed
+from pymw_packager.interpreters import offer
 from pymw_packager.plurals import counted, noun
 
 from pymw_server.cli.project_tables import failures
@@ -52,14 +53,23 @@ def check_embedded(folder: Path) -> Iterator[Finding]:
                 yield fault(share.line, "") if share.reason.is_fixable else ok(share.line)
         for computer in computers:
             if problem := failures(computer):
-                module = _MISSING.search(problem)
-                command = project.packaging_command([computer.platform])
-                yield fault(problem, f"{command} {_with_package(module[1])}" if module else "")
+                yield _failures(project, computer.platform, problem)
         yield from _sandboxes(computers)
         for sentence in [*project.problems(), *project.weaknesses()]:
             yield fault(sentence.rstrip("."), "")
         for version in app_versions_in(layout):
             yield from check_app_version(version)
+
+
+def _failures(project: Project, platform: str, problem: str) -> Finding:
+    """Report a computer's failures, with the command that builds in a module that it lacks."""
+    module = _MISSING.search(problem)
+    if module is None:
+        return fault(problem, "")
+    if not offer.minors(platform):  # the packager would refuse
+        advice = f"PyMW has no Python for {platform} to build it into, so install it on that computer"
+        return fault(f"{problem.rstrip('.')}. {advice}", "")
+    return fault(problem, f"{project.packaging_command([platform])} {_with_package(module[1])}")
 
 
 def _sandboxes(computers: Sequence[HostSummary]) -> Iterator[Finding]:

@@ -30,6 +30,7 @@ import pymw.system.interrupts as _interrupts
 import pymw.system.tk_garbage as _tk_garbage
 from pymw.errors import ArgumentError as ArgumentError
 from pymw.errors import CommandFailed as CommandFailed
+from pymw.errors import DoubtError as DoubtError
 from pymw.errors import FunctionError as FunctionError
 from pymw.errors import InterfaceError as InterfaceError
 from pymw.errors import KeyFileError as KeyFileError

@@ -21,6 +21,7 @@ Exception
         ├── ResultLost          the answer cannot be read, or never came
         │   └── ResultsDisagree several came back, and too few of them agree
         ├── UntrustedResult     ... that contains more than plain data, from an untrusted computer
+        ├── DoubtError          the call is known to differ from the program's own (a RuntimeError as well)
         ├── CommandFailed       a program (pymw.command) ended with an exit status other than 0
         └── TimeLimitExceeded   the task ran longer than it was allowed to (a TimeoutError as well)
 
@@ -167,6 +168,21 @@ class UntrustedResult(TaskError):
         super().__init__(message)
         self.asked = asked
         self.data = data
+
+
+class DoubtError(TaskError, RuntimeError):
+    """A call has done something that makes it differ from the same call in the program.
+
+    It has looked for something that was not sent, left files behind, repeated another call's random numbers,
+    or written to a copy of shared memory. The option doubts="warn" makes this a warning.
+
+    Attributes:
+        value: What the call has returned; None if it has raised an exception, which is then the cause.
+    """
+
+    def __init__(self, message: str, value: object = None) -> None:
+        super().__init__(message)
+        self.value = value
 
 
 class CommandFailed(TaskError):

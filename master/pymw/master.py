@@ -277,6 +277,7 @@ class Master(concurrent.futures.Executor):
         self._check_support(options)
         work = self._functions.get(self._as_sent(fn, options), options)
         bundle, call = self._interface.prepare(work, args, kwargs)
+        work.calls += len(args[0]) if isinstance(fn, SeveralCalls) else 1
         task = self._task_class(work, bundle, call, options, self._dispatcher)
         if self._dispatcher.spot_checks:
             self._dispatcher.spot_checks.note_submission(task, args)

@@ -52,11 +52,15 @@ def test_the_text_shows_whether_the_program_seeds_random(sources, is_seeded):
 
 
 def test_a_volunteer_s_reports_cannot_put_its_words_or_endless_warnings_on_the_screen():
-    reports = ["shared-array \x1b[2J visit my site", "unknown x", *(f"cached-value f{n}" for n in range(500))]
+    reports = [
+        "unsent-module \x1b[2J visit my site",
+        "unknown x",
+        *(f"cached-value f{n}" for n in range(500)),
+    ]
     printed, found = findings.separate("mine" + "".join(f"{call_checks.REPORT}{r}\n" for r in reports))
     with pytest.warns(UserWarning) as caught:
         TaskFindings().take("task", len, found.take())
-    assert "through a variable." in str(caught[0].message)
+    assert "import a variable by" in str(caught[0].message)
     assert len(caught) == 100
     assert printed == "mine"
 

@@ -88,7 +88,7 @@ def test_stderr_gets_each_doubt_once_in_any_set_up(run, set_up):
 
 
 BOTH_DOUBTS = """
-    with pymw.Master("generic", max_workers=1) as master:
+    with pymw.Master("generic", max_workers=1, doubts="warn") as master:
         list(master.map(draw, range(12)))
         assert list(master.map(count, [1, 2])) == [0, 0]
 """
@@ -114,7 +114,7 @@ def test_advice_is_not_a_doubt(run, tmp_path):
 
 
 def test_a_run_keeps_the_doubt_of_every_call_that_a_process_has_made(run, tmp_path, capsys):
-    program = "with pymw.Master(1, run='./saved') as master: list(master.map(draw, {}))"
+    program = "with pymw.Master(1, run='./saved', doubts='warn') as master: list(master.map(draw, {}))"
     for calls in ("range(12)", "range(12)", "[11]"):
         assert run(MUTED, program.format(calls)).count("draw uses a random generator") == 1
     loading = "[task.value for task in pymw.load_run('./saved')]"
@@ -128,7 +128,7 @@ def test_a_run_keeps_the_doubt_of_every_call_that_a_process_has_made(run, tmp_pa
 
 def test_a_doubt_about_a_file_stays_with_its_own_values(run, tmp_path):
     program = """
-        with pymw.Master("generic", max_workers=1, run="./saved") as master:
+        with pymw.Master("generic", max_workers=1, run="./saved", doubts="warn") as master:
             [master.submit(count, wanted) for wanted in {}]
     """
     assert run(MUTED, program.format([1, 0, 2])).count("looked in vain") == 1

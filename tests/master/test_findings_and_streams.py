@@ -32,7 +32,7 @@ def {name}(number):
 
 @pytest.fixture(scope="module", params=["multicore", "generic"])
 def master(request):
-    with pymw.Master(request.param, max_workers=1, progress=False) as made:
+    with pymw.Master(request.param, max_workers=1, progress=False, doubts="warn") as made:
         yield made
 
 

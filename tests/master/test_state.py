@@ -85,6 +85,7 @@ def test_an_array_that_was_unlocked_in_between_has_its_new_contents(master):
 
 
 def test_a_generator_that_all_tasks_have_is_warned_of_once(master):
+    master = master.options(doubts="warn")
     with pytest.warns(UserWarning, match="draw the same numbers") as caught:
         for _ in range(3):
             master.submit(draw_again).result(SOON)

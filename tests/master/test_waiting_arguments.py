@@ -69,7 +69,6 @@ def test_only_the_first_arrays_are_stored_and_these_are_not_hashed(monkeypatch: 
 
 def test_a_file_that_tasks_write_to_is_not_a_changed_argument(tmp_path: Path) -> None:
     store, results = Store(str), np.memmap(tmp_path / "results", "u1", "w+", shape=LEAST)
-    store.shares_files = True
     waiting = WaitingArguments([[results]], 1, store)
     results[0] = 1
     with warnings.catch_warnings():

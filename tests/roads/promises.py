@@ -290,8 +290,10 @@ def doubts(trip: Trip) -> None:
 
         driver.run(call)
     """)
-    trip.expect([True] * 4)
-    assert trip.output.count("the same numbers") == 1
+    # The first call has the program's number, and may return it if it was submitted by itself.
+    failures = trip.outcomes[1:] or trip.outcomes
+    assert failures and all("DoubtError: call uses a random generator" in each.shown for each in failures)
+    assert max(trip.counts) == 1
 
 
 @promise("programs.md#what-you-see-while-you-wait", unless=(limits.HAS_FINISHED,))

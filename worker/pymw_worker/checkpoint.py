@@ -211,6 +211,9 @@ def _tell_unusable(reason):
 def _ended():
     """Return the checkpoint's member with the finished calls; nothing in a job of one call."""
     if _job["pickled"] is None and _job["ended"] is not None:
+        call_checks = sys.modules.get("pymw_worker.task_process.call_checks")
+        if call_checks is not None:  # a restarted job could no longer check these calls
+            call_checks.catch_up()
         pickler = sys.modules.get("cloudpickle", pickle)
         _job["pickled"] = pickler.dumps(_job["ended"], pickle.HIGHEST_PROTOCOL)
     return {"ended": _job["pickled"]} if _job["pickled"] else {}

@@ -39,13 +39,15 @@ from pymw import results
 from pymw.boinc.protocol.waiting_reasons import Share
 from pymw.dispatching import account
 from pymw.dispatching.checkpoints import Checkpoints
+from pymw.dispatching.copied_generators import CopiedGenerators
 from pymw.dispatching.marks import Marks
+from pymw.dispatching.proven_doubts import ProvenDoubts
 from pymw.dispatching.stage_display import StageDisplay
 from pymw.dispatching.task_findings import TaskFindings
 from pymw.dispatching.task_queue import Limits, TaskQueue
 from pymw.dispatching.time_left import TaskSources
 from pymw.dispatching.width import Width
-from pymw.errors import InterfaceError, PyMWError, UntrustedResult
+from pymw.errors import DoubtError, InterfaceError, PyMWError, UntrustedResult
 from pymw.files.returning import file_report
 from pymw.files.returning.differences import Differences, Workers
 from pymw.files.returning.output_files import FOLDER, OutputFiles
@@ -60,6 +62,7 @@ from pymw.system.unread import UnreadFailures
 from pymw.tasks import ending
 from pymw.tasks.counts import FunctionCounts
 from pymw.tasks.ending import Ending
+from pymw.tasks.findings import Findings
 
 if TYPE_CHECKING:
     from pymw.dispatching.narrow_computers import ExcludedPlatforms, NumpyIntegers, Repetitions
@@ -143,6 +146,8 @@ class Dispatcher(Owner):
         self._differences = Differences(workers, self._files.in_place.has_written)
         self._shared_files = SharedFiles()
         self.findings = TaskFindings()
+        self._generators = CopiedGenerators(self.tasks, self.sources)
+        self._proven = ProvenDoubts(interface, self.findings, self._generators)
         self._unread = UnreadFailures()
         self._repairer: Repairer | None = None
         self._repetitions: Repetitions | None = None
@@ -352,7 +357,7 @@ class Dispatcher(Owner):
         return self._interface.is_behind(task)
 
     def note_failure(self, task: Task, error: BaseException, end: Ending) -> None:
-        if end.status != ending.EXCEPTION and isinstance(error, PyMWError):
+        if isinstance(error, DoubtError if end.status == ending.EXCEPTION else PyMWError):
             self._unread.add(task.work.name, error, task.submitted if task.work.map_name else None)
 
     def _cancel_work(self, task: Task) -> None:
@@ -428,8 +433,7 @@ class Dispatcher(Owner):
             with doubts.Collecting(end.doubts):
                 if self._repeats_on_64_bits(task, end):
                     continue
-                findings = self._take_findings(task, end)
-                value, error, end = self._read_end(task, end, findings, now)  # noqa: PLW2901
+                value, error, end = self._read_end(task, end, now)  # noqa: PLW2901
             if (error is None and not end.is_repaired) or not self._try_again(task, end, error):
                 settled.append((task, value, error, end))
             elif end.files:
@@ -457,19 +461,18 @@ class Dispatcher(Owner):
         self._files.drop(task)  # or lines that it has appended would arrive twice
         return self._try_again(task, end, None)
 
-    def _take_findings(self, task: Task, end: Ending) -> str:
+    def _take_findings(self, task: Task, findings: Findings | None) -> str:
         """Warn of the findings of an attempt's job that no other call has taken, and return them."""
-        findings, end.findings = end.findings, None
         lines = findings.take() if findings is not None else ""
         if lines:
             with doubts.Collecting(task.work.doubts):  # a process reports each finding only once
                 self.findings.take(task.work.name, task.work.function, lines)
         return lines
 
-    def _read_end(
-        self, task: Task, end: Ending, findings: str, now: float
-    ) -> tuple[Any, BaseException | None, Ending]:
+    def _read_end(self, task: Task, end: Ending, now: float) -> tuple[Any, BaseException | None, Ending]:
         """Take an attempt's times, warnings and files; return its value, its error and the final ending."""
+        findings, end.findings = end.findings, None
+        lines = self._take_findings(task, findings)
         self._readers.note_origin(end)
         end.finished = now
         if end.duration is not None:
@@ -480,7 +483,7 @@ class Dispatcher(Owner):
             self._integers.check(task, end)
         if task._has_unchosen_python:
             self.findings.check_python(end.facts.get("python", ""))
-        report = file_report.read(findings, end.facts)
+        report = file_report.read(lines, end.facts)
         has_report = bool(report)  # only once, because this runs for every task
         # An Executor shows the output itself, and a command's output is its value.
         if self.printed and not self.shows_output and not isinstance(task.work.function, Command):
@@ -499,6 +502,8 @@ class Dispatcher(Owner):
         if task.bundle and task.bundle.failure_note and (error is None or end.status == ending.EXCEPTION):
             end.advice = f"{end.advice}\n{task.bundle.failure_note}".strip()
         end.advise(error)
+        if findings is not None:
+            error = self._proven.error_of(task, end, findings, value, error)
         return value, error, end
 
     def settle(self, settled: list[Settled]) -> None:
@@ -507,7 +512,7 @@ class Dispatcher(Owner):
         raised: BaseException | None = None
         if self.spot_checks:
             self.spot_checks.offer(settled)
-        self.checkpoints.remove([task for task, _, error, _ in settled if error is None])
+        self.checkpoints.remove([task for task, _, error, _ in settled if is_computed(error)])
         for task, value, error, end in settled:
             work = task.work  # an Executor's task drops it when it has ended
             try:
@@ -579,6 +584,7 @@ class Dispatcher(Owner):
     def identify(self, task: Task, args: tuple[Any, ...], kwargs: dict[str, Any], files: bytes = b"") -> None:
         """Complete a new task; `files` is the key of the files that it names. Raises FunctionError."""
         options, work = task.options, task.work
+        self._generators.note_new(task)
         # Tasks of the worker, which has the runtimes, run in another folder unless they share the disk.
         is_elsewhere = self._interface.has_runtimes and not options.shared_disk
         if task.bundle is not None and (options.files or options.outputs or is_elsewhere):
@@ -612,6 +618,7 @@ class Dispatcher(Owner):
     def _try_again(self, task: Task, end: Ending, error: BaseException | None) -> bool:
         """Queue a failed task again, if it has attempts left, or has got what it lacked."""
         has_retry = task.attempts - task.repairs <= task.options.retries and end.status not in _HOPELESS
+        has_retry = has_retry and not isinstance(error, DoubtError)
         is_free = end.is_repaired or end.is_provisional
         if self._closing or not (has_retry or is_free):
             return False
@@ -770,6 +777,11 @@ class Dispatcher(Owner):
             if not self._interface.time_out(task, end):
                 self._interface.cancel(task)
                 self.ended([(task, end)])
+
+
+def is_computed(error: BaseException | None) -> bool:
+    """Return whether a task with this error, or with none, has returned a value."""
+    return error is None or (type(error) is DoubtError and error.__cause__ is None)
 
 
 def _caused(message: str, cause: BaseException) -> InterfaceError:

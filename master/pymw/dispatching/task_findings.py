@@ -1,4 +1,4 @@
-"""Warns of what a task has found out about itself: pymw_worker/task_process/call_checks.py reports it."""
+"""Describes what a task has found out about itself: pymw_worker/task_process/call_checks.py reports it."""
 
 from __future__ import annotations
 
@@ -15,24 +15,34 @@ from pymw.dispatching.pool_findings import PoolFindings
 from pymw.programs.bundles import partials
 from pymw.system import doubts
 from pymw.tasks.findings import shown_name
+from pymw.tasks.wrong_values import Cause, Reason
 
 _MAX_WARNINGS = 100  # of one master: a volunteer can write any number of reports
 _REPORT = re.compile(rf"{re.escape(call_checks.REPORT)}(?P<finding>[a-z-]{{1,30}}) (?P<name>.*)\n")
 _SETTING = re.compile(r"[\w.]{1,100}")
 _OLD_PYTHON = re.compile(r"(2\.[0-7]|3\.[0-5])(?![0-9])")
 _WITHOUT_EFFECT = ("logging", "matplotlib.use", "socket", "sys.")  # a task without them is right, or fails
-_MESSAGES = {
-    call_checks.COPIED_GENERATOR: (
-        "{function} uses a random generator that the program created, through {name}. Tasks start with the "
-        "same copy and draw the same numbers: pass each task a seed, or one of rng.spawn(number_of_tasks)"
-    ),
-    call_checks.SEEDED_GENERATOR: (
-        "{function} draws from {name}, which the program has seeded. Tasks do not get that seed, so their "
-        "numbers differ from the program's and from run to run: pass each task a seed, and use it there"
-    ),
+_OF_GENERATOR = (
+    "{function} uses a random generator that the program created, through {name}. Tasks start with the "
+    "same copy and draw the same numbers: pass each task a seed, or one of rng.spawn(number_of_tasks)"
+)
+_OF_PROVEN = {
+    call_checks.COPIED_GENERATOR: _OF_GENERATOR,
+    call_checks.USED_GENERATOR: _OF_GENERATOR,
     call_checks.SHARED_ARRAY: (
         "{function} has written to an array in shared memory or in a mapped file, through {name}. The task "
         "has only a copy of it, so the program does not see the change: return the values instead"
+    ),
+}
+_CAUSES = {
+    call_checks.COPIED_GENERATOR: Cause.GENERATOR,
+    call_checks.USED_GENERATOR: Cause.GENERATOR,
+    call_checks.SHARED_ARRAY: Cause.SHARED_ARRAY,
+}
+_MESSAGES = {
+    call_checks.SEEDED_GENERATOR: (
+        "{function} draws from {name}, which the program has seeded. Tasks do not get that seed, so their "
+        "numbers differ from the program's and from run to run: pass each task a seed, and use it there"
     ),
     call_checks.CACHED_VALUE: (
         "{function} has computed another value than the program has cached of {name}, whose inputs or "
@@ -66,6 +76,12 @@ _MESSAGES = {
 }
 
 
+def reason_for(function_name: str, finding: str, name: str) -> Reason:
+    """Return the reason for one of the findings in call_checks.PROVEN."""
+    message = _OF_PROVEN[finding].format(function=function_name, name=shown_name(name))
+    return Reason(_CAUSES.get(finding, Cause.LOOKUP), message)
+
+
 class TaskFindings:
     """Turns the reports of one master's tasks into warnings, each once.
 
@@ -80,7 +96,7 @@ class TaskFindings:
         self.of_pool = PoolFindings()
 
     def take(self, function_name: str, function: Any, lines: str) -> None:
-        """Warn of the findings of a task that has ended."""
+        """Warn of the findings of a task that has ended, except the proven ones."""
         reports = [(each["finding"], each["name"].rstrip("\r")) for each in _REPORT.finditer(lines)]
         for finding, name in reports:
             if finding in _MESSAGES:
@@ -91,6 +107,11 @@ class TaskFindings:
                 self._warn_of_setting(setting[0])
         for difference in self.of_pool.take(function_name, reports):
             self._warn(difference.template, difference.function, difference.name, function, difference.topic)
+
+    def warn(self, message: str, function: Any, topic: Hashable = None) -> None:
+        """Warn of a finding about a function."""
+        if self._count < _MAX_WARNINGS:
+            self._warnings.warn(message, topic, show=partial(self._show, function))
 
     def check_python(self, version: str) -> None:
         """Warn if a task has run under an old Python, given the version in its log."""
@@ -114,9 +135,7 @@ class TaskFindings:
     def _warn(
         self, template: str, function_name: str, name: str, function: Any, topic: Hashable = None
     ) -> None:
-        if self._count < _MAX_WARNINGS:
-            message = template.format(function=function_name, name=shown_name(name))
-            self._warnings.warn(message, topic, show=partial(self._show, function))
+        self.warn(template.format(function=function_name, name=shown_name(name)), function, topic)
 
     def _show(self, function: Any, message: str) -> None:
         """Warn at the function's definition: this thread has no line of the program."""

@@ -13,7 +13,16 @@ from typing import Any, NamedTuple
 from pymw_worker.wrappers.calls import load
 
 from pymw import results
-from pymw.errors import ArgumentError, LoadError, ModuleMissing, ResultLost, RunError, ValueLost, WorkerDied
+from pymw.errors import (
+    ArgumentError,
+    DoubtError,
+    LoadError,
+    ModuleMissing,
+    ResultLost,
+    RunError,
+    ValueLost,
+    WorkerDied,
+)
 from pymw.files.returning import file_hints
 from pymw.future import PENDING, Future, peek_error
 from pymw.maps import call_note
@@ -227,7 +236,10 @@ class MapPiece:
     def _outcomes_of_chunk(self, future: AnyFuture[Any]) -> Outcomes:
         if (error := peek_error(future)) is not None:
             return Outcomes([None] * self.size, dict.fromkeys(range(self.size), error))
-        values, failures, *others = future.result()
+        return self._outcomes_of_result(future.result(), future)
+
+    def _outcomes_of_result(self, result: Any, future: AnyFuture[Any]) -> Outcomes:
+        values, failures, *others = result
         outcomes = Outcomes(values, {})
         if failures:
             traces = grouped_calls.tracebacks(others[0] if others else getattr(future, "traceback", ""))
@@ -255,7 +267,7 @@ class MapPiece:
                     return
         if self._is_chunk and not future.cancelled():
             self._futures = [_checked(future, self.size)]
-            if self._is_replaced(self._futures[0]):
+            if self._shares_out_doubt(future) or self._is_replaced(self._futures[0]):
                 return
         for number in self._failed_calls():
             position = self.first + number
@@ -279,6 +291,29 @@ class MapPiece:
             if not is_shared and (self.size == 1 or not self._is_chunk):
                 failed.append(number)
         return failed if self._tasks.returns_errors else failed[:1]
+
+    def _shares_out_doubt(self, chunk: AnyFuture[Any]) -> bool:
+        """If a chunk has raised DoubtError, give each call one with its own value, and return True."""
+        error = peek_error(chunk)
+        if not (
+            type(error) is DoubtError and isinstance(chunk, Future) and is_result(error.value, self.size)
+        ):
+            return False
+        outcomes = self._outcomes_of_result(error.value, chunk)
+        self._files_of_chunk = self.files()
+        self._futures = []
+        self._is_chunk = False
+        for number in range(self.size):
+            failure = outcomes.failures.get(number)
+            if failure is None:  # a chunk that has stopped at an exception has no later values
+                value = outcomes.values[number] if number < len(outcomes.values) else None
+                failure = DoubtError(error.args[0], value)
+                chunk.owner.note_failure(chunk, failure, chunk.end)
+            self._futures.append(AnyFuture())
+            self._futures[-1].set_exception(failure)
+        unread.dismiss(error)
+        self.listen()
+        return True
 
     def _is_replaced(self, future: AnyFuture[Any]) -> bool:
         """Look at the end of a chunk; returns whether other tasks have taken its place."""

@@ -10,7 +10,7 @@ from typing import Any
 
 from pymw_worker.formats import bundle
 
-from pymw.errors import RunError
+from pymw.errors import DoubtError, RunError
 from pymw.future import Future
 from pymw.interfaces import registry
 from pymw.interfaces.base import Interface
@@ -32,7 +32,8 @@ from pymw.tasks.options import Options
 _FAILED = f"""
 SELECT tasks.key, submitted, function, name, arguments FROM newest AS tasks
     JOIN functions ON functions.id = function
-WHERE state = {store.FAILED} ORDER BY number
+WHERE state = {store.FAILED}
+    AND (SELECT kind FROM endings WHERE task = number) IS NOT '{DoubtError.__name__}' ORDER BY number
 """
 _CODE = "SELECT bundle, options FROM code WHERE function = ?"
 

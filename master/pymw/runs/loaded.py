@@ -18,7 +18,7 @@ from pymw.files import parcels
 from pymw.runs import json_values, record, run_folder, store
 from pymw.runs.run_folder import error_context
 from pymw.runs.saved_doubts import SavedDoubts
-from pymw.tasks import ending
+from pymw.tasks import ending, wrong_values
 from pymw.tasks.ending import Ending
 
 _TASKS = """
@@ -202,9 +202,14 @@ class Run(Sequence[KeptTask]):
         if isinstance(error, UntrustedResult) and error.asked:
             reason = str(error).removesuffix(TRUSTED_ADVICE)
             error = UntrustedResult(f"{reason}; {_TRUSTED}", error.asked, error.data)
+        elif (reasons := wrong_values.reasons_of(end)) and self._has_failed(number):
+            return None, wrong_values.error_for(reasons, value, error)
         if error is None:
             self._doubts.show(end)
         return value, error
+
+    def _has_failed(self, number: int) -> bool:
+        return bool(self._row(f"SELECT 1 FROM tasks WHERE number = ? AND state = {store.FAILED}", number))
 
     def ending(self, number: int) -> Ending:
         """Return how a task ended; an empty Ending if it has not."""

@@ -28,7 +28,7 @@ from typing import Any
 from pymw_packager.warn_once import WarnOnce
 
 from pymw import results, terminal
-from pymw.dispatching.dispatcher import Dispatcher, Match, Settled
+from pymw.dispatching.dispatcher import Dispatcher, Match, Settled, is_computed
 from pymw.dispatching.marks import Marks
 from pymw.errors import TRUSTED_ADVICE, ArgumentError, PyMWError, RunError, UntrustedResult, ValueLost
 from pymw.files import parcels
@@ -61,7 +61,7 @@ from pymw.runs.recorder import Recorder
 from pymw.runs.saved_doubts import SavedDoubts
 from pymw.runs.store import Change, Store, StoredTask
 from pymw.system import doubts, interrupts
-from pymw.tasks import call_handles, dependence, ending, log_facts
+from pymw.tasks import call_handles, dependence, ending, log_facts, wrong_values
 from pymw.tasks.declarations import Interfaces
 from pymw.tasks.dependence import Dependence
 from pymw.tasks.ending import Ending
@@ -372,8 +372,43 @@ class RunDispatcher(Dispatcher):
         it again would not help.
         """
         end = self._store.ending(stored.number) or Ending(ending.LOST, message="it is missing")
-        if stored.state == store.FAILED and end.status != ending.UNREAD:
+        if stored.state == store.FAILED and end.status != ending.UNREAD and log_facts.WRONG not in end.facts:
             return False
+        reasons = self._proven.of_saved(task, end)
+        if reasons is None or not self._is_up_to_date(task, end):
+            return False
+        if task.options.in_place:
+            self._files.in_place.remember(task, end)
+        raises = bool(reasons) and task.options.doubts == wrong_values.RAISE
+        if end.status != ending.EXCEPTION:
+            end.status = ending.VALUE
+        elif not raises:
+            return False
+        value, error = results.value_of(end, self.reader(end))
+        is_refused = isinstance(error, UntrustedResult) and error.asked
+        if raises and not is_refused and (error is None or end.status == ending.EXCEPTION):
+            error = wrong_values.error_for(reasons, value, error)
+        elif error is not None and not is_refused:
+            log.warning("a saved value of %s cannot be used, running it again: %s", task.work.name, error)
+            return False
+        elif error is not None and not self._interface.distrusts_values:
+            error = _with_origin(error, self._store.shown_folder)
+        end.is_saved = True
+        if not raises:
+            self._saved_doubts.repeat(task, end)
+        task.worker, task.started, task.attempts = stored.worker, end.started, stored.attempts
+        has_other_state = error is None if stored.state == store.FAILED else raises
+        with interrupts.delayed:
+            with self._lock:
+                self._count_new(task.work.name)
+            if has_other_state:
+                self.keep([(task, value, error, end)])
+            else:
+                self.settle([(task, value, error, end)])
+        return True
+
+    def _is_up_to_date(self, task: Task, end: Ending) -> bool:
+        """Return whether a saved task still has its files, and its inputs and modules are unchanged."""
         if not record.find_files(end, self._store.folder, task.options):
             log.warning("output files of %s no longer exist: running it again", task.work.name)
             return False
@@ -384,26 +419,6 @@ class RunDispatcher(Dispatcher):
         if edited := unkeyed.edited_module(end, task.bundle):
             self._warnings.warn(f"computing {task.work.name} again, because the module {edited} has changed")
             return False
-        if task.options.in_place:
-            self._files.in_place.remember(task, end)
-        end.status = ending.VALUE
-        value, error = results.value_of(end, self.reader(end))
-        is_refused = isinstance(error, UntrustedResult) and error.asked
-        if error is not None and not is_refused:
-            log.warning("a saved value of %s cannot be used, running it again: %s", task.work.name, error)
-            return False
-        if error is not None and not self._interface.distrusts_values:
-            error = _with_origin(error, self._store.shown_folder)
-        end.is_saved = True
-        self._saved_doubts.repeat(task, end)
-        task.worker, task.started, task.attempts = stored.worker, end.started, stored.attempts
-        with interrupts.delayed:
-            with self._lock:
-                self._count_new(task.work.name)
-            if stored.state == store.FAILED and error is None:
-                self.keep([(task, value, None, end)])
-            else:
-                self.settle([(task, value, error, end)])
         return True
 
     def close(self) -> None:
@@ -632,10 +647,10 @@ class RunDispatcher(Dispatcher):
             settled = [ended for ended in settled if not _has_failed_here(ended)]
         for task, _, error, end in settled:
             end.started = end.started or task.started
-            if error is None and self._has_nested_pickles(task):
+            if is_computed(error) and self._has_nested_pickles(task):
                 end.data = None  # its value is pickled again, in a form that pymw.load_run accepts
             record.note_files(end, self._store.folder)
-            if error is None:
+            if is_computed(error):
                 self._note_changed_input(task, end)
             self._saved_doubts.save(task, end)
         settled = [_keepable(ended) for ended in settled]
@@ -699,7 +714,7 @@ def _failed(task: Task, reason: RunError) -> Settled:
 def _keepable(settled: Settled) -> Settled:
     """Return an ended task with its value pickled, or with an error if that cannot be saved."""
     task, value, error, end = settled
-    if error is None and end.data is None:  # the interface ran it in this process
+    if is_computed(error) and end.data is None:  # the interface ran it in this process
         try:
             end.data = returned.dumps(value)
         except Exception as cause:

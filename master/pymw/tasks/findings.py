@@ -16,6 +16,8 @@ from pymw_worker.task_process import call_checks
 
 _BEGINNINGS = (call_checks.REPORT, file_watch.LINE, file_watch.MISSED, file_watch.MISMATCH.rstrip())
 _LINE = re.compile(rf"(?:{'|'.join(map(re.escape, _BEGINNINGS))}).*\n?")
+_PROVEN = re.compile(rf"{re.escape(call_checks.REPORT)}({'|'.join(call_checks.PROVEN)}) (.*?)\r?\n")
+_MOST_PROVEN = 20
 _MOST_LINES = 50_000  # after which a job's later logs add none: a volunteer can send any number
 # A name in a finding can only be that of a variable, or a few words.
 _NAME = re.compile(r"[\w.<>]{1,100}|an argument|the function")
@@ -34,11 +36,14 @@ class Findings:
     Attributes:
         lines: All of them, in their order.
         modules: Those that the calls may have imported by name, as in the fact of that name.
+        proven: The finding and the name of those that fail a call. Each call that ends from now on gets them:
+            the calls of a job share their checks.
     """
 
     def __init__(self, lines: Iterable[str] = ()) -> None:
         self.lines: dict[str, None] = {}
         self.modules = ""
+        self.proven: list[tuple[str, str]] = []
         self._untaken = deque[str]()
         self.add(lines)
 
@@ -48,6 +53,8 @@ class Findings:
             return
         new = {line: None for line in lines if line not in self.lines}
         self.lines.update(new)
+        proven = [(match[1], match[2]) for match in map(_PROVEN.match, new) if match]
+        self.proven = [*self.proven, *proven][:_MOST_PROVEN]
         self._untaken.append("".join(new))
         if loaded := [line.removeprefix(_LOADED).rstrip() for line in new if line.startswith(_LOADED)]:
             self.modules = " ".join([self.modules, *sorted(loaded)]).lstrip()

@@ -14,12 +14,14 @@ FPOPS = "fpops"
 # The program adds these for a run.
 MODULES = "modules"  # that the task may have imported by name, with their checksums
 DOUBTS = "doubts"  # has a line for each
+WRONG = "wrong"  # has a line for each proven doubt: its cause, and its message (wrong_values.py)
+DRAWS = "draws"  # the variables through which it was the first to draw from a generator
 OUTPUT_FILES = "output-files"
 OUTPUT_FOLDER = "output-folder"
 CHANGED_INPUT = "changed_input"  # a file that has changed while the task waited or ran
 
 _OF_PROJECT = {HOST, PLATFORM, JOIN_SCRIPT, PROCESSORS, FPOPS}
-_RESERVED = _OF_PROJECT | {MODULES, DOUBTS, OUTPUT_FILES, OUTPUT_FOLDER, CHANGED_INPUT}
+_RESERVED = _OF_PROJECT | {MODULES, DOUBTS, WRONG, DRAWS, OUTPUT_FILES, OUTPUT_FOLDER, CHANGED_INPUT}
 
 
 def of_computer(host: int | str, platform: str, is_scripts: bool) -> dict[str, str]:

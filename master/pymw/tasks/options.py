@@ -27,7 +27,7 @@ from pymw_worker.formats.shared_disk import Wish
 from pymw_worker.gpu.cards import TITLES
 
 from pymw.files import file_names, listed_patterns
-from pymw.tasks import agreement, checks, shared_disk, unknown_options
+from pymw.tasks import agreement, checks, shared_disk, unknown_options, wrong_values
 from pymw.tasks.agreement import Agreement
 from pymw.tasks.declarations import Changes, Declaration, Interfaces, Sharing, Support
 from pymw.tasks.shared_disk import Place
@@ -147,6 +147,13 @@ def _runtime(name: str, value: Any) -> str:
         raise TypeError(f'{name} is {value!r}: it must be "wasi", or "" for a normal Python')
     if value not in ("", WASI):
         raise ValueError(f'{name} is {value!r}: it must be "wasi", or "" for a normal Python')
+    return value
+
+
+def _doubts(name: str, value: Any) -> str:
+    if not isinstance(value, str) or value not in (wrong_values.RAISE, wrong_values.WARN):
+        error = ValueError if isinstance(value, str) else TypeError
+        raise error(f'{name} is {value!r}: it must be "raise" or "warn"')
     return value
 
 
@@ -270,6 +277,8 @@ class Options:
             two words such as "64-bit linux", one of BOINC's names of platforms, or a list of these.
         shared_disk: For boinc and generic, run the task in the program's own Python and directory, without a
             sandbox. Only computers of `join-script --shared-disk` get it (docs/scientists/guide-cluster.md).
+        doubts: With "raise", a call that is known to differ from the program's own raises DoubtError. "warn"
+            returns its value with a warning (docs/scientists/what-travels.md).
 
     Raises:
         TypeError, ValueError: An option has a wrong type or value.
@@ -353,6 +362,9 @@ class Options:
     platforms: tuple[str, ...] = _of_computer((), _platforms, Interfaces.BOINC)
     shared_disk: bool | Place = _option(  # noqa: RUF009  it returns a field
         False, shared_disk.checked, Changes.CODE, Sharing.EQUAL, Interfaces.WITH_WORKER, Support.NEEDLESS
+    )
+    doubts: str = _option(
+        wrong_values.RAISE, _doubts, Changes.HANDLING, Sharing.EQUAL, Interfaces.PROCESSES, Support.NEEDLESS
     )
 
     def __post_init__(self) -> None:
@@ -562,6 +574,7 @@ class TaskOptions(TypedDict, total=False):
     keep_process: bool | None
     platforms: str | Iterable[str] | None
     shared_disk: bool
+    doubts: Literal["raise", "warn"]
 
 
 DECLARATIONS: dict[str, Declaration] = {

@@ -1,4 +1,4 @@
-"""A program whose tasks get a warning only if they have done something that makes them differ."""
+"""A program whose tasks get a doubt only if they have done something that makes them differ."""
 
 import ctypes
 import dataclasses
@@ -86,20 +86,23 @@ def expect(phrases, function, *args):
     with warnings.catch_warnings(record=True) as caught:
         warnings.simplefilter("always")
         future = master.submit(function, *args)
-        future.result(100)
-    compare(phrases, caught)
+        error = future.exception(100)
+    assert error is None or type(error) is pymw.DoubtError, error
+    compare(phrases, caught, error)
     assert future.stderr == "", future.stderr
 
 
 def expect_of_map(phrases, function, values):
     with warnings.catch_warnings(record=True) as caught:
         warnings.simplefilter("always")
-        list(master.map(function, values, chunksize=2))
-    compare(phrases, caught)
+        outcomes = list(master.map(function, values, chunksize=2, errors="return"))
+    compare(phrases, caught, outcomes[-1] if isinstance(outcomes[-1], Exception) else None)
 
 
-def compare(phrases, caught):
+def compare(phrases, caught, error):
     messages = [str(each.message) for each in caught]
+    if error is not None:  # it has a reason for each variable, and each begins with the function's name
+        messages += str(error).split(f". {str(error).split()[0]} ")
     assert len(messages) == len(phrases), (phrases, messages)
     assert all(any(phrase in message for message in messages) for phrase in phrases), (phrases, messages)
 
@@ -110,7 +113,7 @@ def generators():
     expect([], lambda: len([rng, legacy]))
     expect(["sample uses a random generator that the program created, through the function"], model.sample)
     expect_of_map(["draw uses a random generator that the program created, through rng"], draw, range(4))
-    expect([], draw)  # once is enough
+    expect(["through rng"], draw)
     expect_of_map([], lambda own: own.random(), rng.spawn(4))
     expect_of_map(["through an argument"], lambda same: same.random(), [np.random.default_rng(3)] * 2)
 
@@ -146,11 +149,12 @@ def seeds():
 
 def shared_arrays():
     expect([], lambda: raw.sum() + in_memory.sum() + float(mapped.sum()))
-    expect(["through raw.", "through in_memory.", "through mapped."], fill)
+    is_copied = sys.argv[-1] != "multicore"  # which opens the file again
+    expect(["through raw.", "through in_memory.", *["through mapped."] * is_copied], fill)
     expect([], lambda: sum(counts) + flag.value + row[0])
     expect(["through counts.", "through flag.", "through row."], fill_without_numpy)
     expect([], write, np.zeros(2))
-    expect(["write has written to an array in shared memory"], write, mapped[:, 1])
+    expect(["write has written to an array in shared memory"] * is_copied, write, mapped[:, 1])
 
 
 def caches():

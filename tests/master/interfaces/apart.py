@@ -215,7 +215,7 @@ class Apart:
     @pytest.mark.parametrize("seed", [0, *more(*range(1, 30))])
     @pytest.mark.needs("own_processes")
     def test_a_call_computes_what_it_would_as_the_only_one(self, master: pymw.Master, seed: int) -> None:
-        assert wrong_calls(master, seed) == []
+        assert wrong_calls(master.options(doubts="warn"), seed) == []
 
     @pytest.mark.needs("own_processes")
     def test_arguments_start_anew_with_each_call(self, master: pymw.Master) -> None:
@@ -229,5 +229,5 @@ class Apart:
 
 
 if __name__ == "__main__":  # the program's own functions and classes travel in another way
-    with pymw.Master(sys.argv[1], max_workers=2) as main_master:
+    with pymw.Master(sys.argv[1], max_workers=2, doubts="warn") as main_master:
         print(wrong_calls(main_master, int(sys.argv[2]), [*OBJECTS, lambda: Registered().run]))

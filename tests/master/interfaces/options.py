@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import random
 import time
 import warnings
 from collections.abc import Callable
@@ -51,6 +52,7 @@ EXAMPLES: dict[str, dict[str, Any]] = {
     "gpu_memory": {"gpu": "opencl", "gpu_memory": 1e9},
     "platforms": {"platforms": "64-bit"},
     "shared_disk": {"shared_disk": True},
+    "doubts": {"doubts": "warn"},
 }
 
 # Options that need a graphics card, a runtime, an index of packages, a worker that stays or unlike computers,
@@ -156,6 +158,16 @@ class EachOption:
         assert isinstance(error, errors.TimeLimitExceeded)
 
     @pytest.mark.slow
+    @shows("doubts")
+    @pytest.mark.needs("own_processes")
+    @pytest.mark.filterwarnings("ignore:.* uses a random generator")
+    def test_equal_random_numbers_raise_unless_a_warning_is_enough(self, master: pymw.Master) -> None:
+        generator, number = random.Random(1), random.Random(1).random()
+        raised = master.map(lambda _: generator.random(), range(2), timeout=SOON, errors="return")
+        assert [(type(error), error.value) for error in raised] == [(pymw.DoubtError, number)] * 2
+        warned = master.options(doubts="warn").map(lambda _: generator.random(), range(2), timeout=SOON)
+        assert list(warned) == [number] * 2
+
     @shows("fresh")
     @pytest.mark.needs("stops_tasks")
     def test_each_fresh_call_has_a_new_process(self, master: pymw.Master) -> None:

@@ -7,7 +7,9 @@
 
 Holding a generator is harmless, and so is reading a shared array or using a cache. Only the task can tell
 whether more has happened. The master chooses what to check (pymw/programs/graph/task_checks.py). The task
-reports each finding once, as a line for findings.py, which the master turns into a warning.
+reports a finding as a line for findings.py. The master turns most into a warning, so once is enough, and
+their checks may be skipped. The findings in PROVEN fail their calls: each job reports them, and no value
+leaves unchecked.
 """
 
 import binascii
@@ -19,9 +21,15 @@ import time
 import types
 import weakref
 
+try:
+    from _thread import _local  # novm
+except ImportError:
+    from thread import _local  # novm
+
 REPORT = "pymw: the task differs from its program: "  # followed by a finding, a space and a name
 # The findings:
 COPIED_GENERATOR = "copied-generator"
+USED_GENERATOR = "used-generator"  # the same, after an earlier call has drawn from this very copy
 SEEDED_GENERATOR = "seeded-generator"
 SHARED_ARRAY = "shared-array"
 CACHED_VALUE = "cached-value"
@@ -31,6 +39,7 @@ REFUSED_SETTING = "refused-setting"  # library_settings/in_force.py finds it
 FOREIGN_LOCALE = "foreign-locale"  # library_settings/in_force.py finds it
 UNSENT_MODULE = "unsent-module"
 LOADED_MODULE = "loaded-module"  # not a difference: a run compares these. The name is "module:checksum".
+PROVEN = (COPIED_GENERATOR, USED_GENERATOR, SHARED_ARRAY)
 
 ARGUMENT = "an argument"  # the name of what is not in a variable
 
@@ -69,10 +78,12 @@ class CopiedGenerator(_Check):
     def __init__(self, name, generator):
         self.name = name
         self._generator = generator
-        self._state = pickle.dumps(generator, -1)
+        self._state = self._first_state = pickle.dumps(generator, -1)
 
     def has_evidence(self):
-        return pickle.dumps(self._generator, -1) != self._state
+        before, self._state = self._state, pickle.dumps(self._generator, -1)
+        self.finding = COPIED_GENERATOR if before == self._first_state else USED_GENERATOR
+        return self._state != before
 
     def excuse_seeding(self):
         if hasattr(self._generator, "seed"):  # numpy's Generator has none
@@ -88,11 +99,16 @@ class SharedArray(_Check):
         self.name = name
         self._array = weakref.ref(array)  # it may be large, and the process may outlive the function
         # Some interfaces map the program's own file, and then nothing is lost.
-        self._is_copy = getattr(array, "filename", None) is None
+        self._is_copy = not _is_in_file(array)
         self._checksum = self._checksum_now()
 
     def has_evidence(self):
-        return self._checksum_now() not in (None, self._checksum)
+        before, self._checksum = self._checksum, self._checksum_now()
+        return self._checksum not in (None, before)
+
+    def hold(self):
+        """Return the array, which must not vanish before a check that is put off."""
+        return self._array()
 
     def _checksum_now(self):
         array = self._array()
@@ -102,6 +118,15 @@ class SharedArray(_Check):
             return binascii.crc32(array)
         elements = sys.modules["numpy"].asarray(array).ravel("K")
         return binascii.crc32(elements.view("u1"))
+
+
+def _is_in_file(array):
+    """Return whether an array is a numpy.memmap with a file, or a view of one."""
+    while hasattr(array, "__array_interface__"):
+        if getattr(array, "filename", None) is not None:
+            return True
+        array = getattr(array, "base", None)
+    return False
 
 
 class CachedValues(_Check):
@@ -261,6 +286,19 @@ _OF_PROCESS = {
 }
 
 
+class _Sharing(_local):
+    """The checks that the calls of this thread share: other libraries' workers run tasks in several threads.
+
+    Attributes:
+        put_off: The array of each outstanding check; None unless calls may share checks.
+    """
+
+    put_off = None
+
+
+_sharing = _Sharing()
+
+
 class _Process(object):
     """The checks of the objects that this process has loaded, and the time that checks have taken."""
 
@@ -276,6 +314,16 @@ class _Process(object):
         for check in checks:
             self.checks[check.name].append(check)
 
+    def run_or_put_off(self, checks, after_seeding):
+        """Make checks now, except slow ones that the job's last call can make for all."""
+        put_off = _sharing.put_off
+        if put_off is not None and not self.has_time():
+            for check in checks:
+                if isinstance(check, SharedArray):
+                    put_off[check] = check.hold()
+            checks = [check for check in checks if check not in put_off]
+        self.run(checks, after_seeding)
+
     def has_time(self):
         """Return whether checks have not taken more than their share: calls may be short, arrays large."""
         return self._seconds <= _FREE_SECONDS + _SHARE_OF_TIME * (time.time() - self._began)
@@ -287,7 +335,7 @@ class _Process(object):
         for check in checks:
             if after_seeding:
                 check.excuse_seeding()
-            if check.name not in names and _has_evidence(check):
+            if _has_evidence(check) and check.name not in names:
                 names.append(check.name)
                 report(check.finding, check.name)
         self._seconds += time.time() - began
@@ -299,7 +347,27 @@ _process = _Process()
 
 def watch(checks):
     """Begin to check the variables or arguments that are being loaded. Their pickle calls this."""
+    if [check for check in checks if isinstance(check, SharedArray)]:
+        catch_up()  # or each copy that is replaced would stay in memory
     _process.watch(checks)
+
+
+def begin_sharing():
+    """Let the following calls share slow checks: none of their values leaves before `end_sharing`."""
+    _sharing.put_off = {}
+
+
+def catch_up():
+    """Make the checks that calls have put off."""
+    if _sharing.put_off:
+        put_off, _sharing.put_off = _sharing.put_off, {}
+        _process.run(list(put_off))
+
+
+def end_sharing():
+    """Catch up, and let each further call make its own checks."""
+    catch_up()
+    _sharing.put_off = None
 
 
 class FunctionChecks(object):
@@ -352,9 +420,11 @@ class FunctionChecks(object):
                 checks.append(check)
         return checks
 
-    def after_call(self, checks_of_call):
-        """Report what the call has done."""
+    def after_call(self, checks_of_call, variables):
+        """Report what the call has done, given the names of the variables that its function has got."""
         self._report_imports()
+        if _process.checks:
+            self._report_proven(variables)
         self._report_changes(checks_of_call)
 
     def _report_imports(self):
@@ -369,12 +439,16 @@ class FunctionChecks(object):
                 self.unsent_modules.remove(name)
                 report(UNSENT_MODULE, name)
 
+    def _report_proven(self, variables):
+        _process.run(_process.checks.pop(ARGUMENT, []))
+        # The process may still have the variables of other functions, which this one cannot reach.
+        of_variables = list(_process.checks.items())
+        checks = [check for name, checks in of_variables if name in variables for check in checks]
+        _process.run_or_put_off(checks, self.seeds_itself)
+
     def _report_changes(self, checks_of_call):
         """Run the checks, as far as there is time. One that has reported a change is not run again."""
-        if not (checks_of_call or self.caches or _process.checks):
-            return
-        of_arguments = _process.checks.pop(ARGUMENT, [])
-        if not _process.has_time():
+        if not (checks_of_call or self.caches) or not _process.has_time():
             return
         reported = _process.run(checks_of_call)
         by_call = [check.name for check in checks_of_call if getattr(check, "is_seeded_by_call", False)]
@@ -382,10 +456,6 @@ class FunctionChecks(object):
         self.settings = [check for check in self.settings if check.name not in reported]
         reported = _process.run(self.caches)
         self.caches = [check for check in self.caches if check.name not in reported]
-        _process.run(of_arguments)
-        of_variables = [check for checks in list(_process.checks.values()) for check in checks]
-        for name in _process.run(of_variables, self.seeds_itself):
-            _process.checks.pop(name, None)
 
 
 def with_checks(state, checks):
@@ -465,7 +535,8 @@ def report(finding, name):
     line = "%s%s %s\n" % (REPORT, finding, name)
     findings = sys.modules.get("pymw_worker.task_process.findings")
     if findings is not None:
-        findings.of_process([line])
+        save = findings.of_files if finding in PROVEN else findings.of_process
+        save([line])
         return
     try:  # a process that the task has started lacks that module
         os.write(2, line.encode("utf-8", "backslashreplace"))

@@ -77,7 +77,7 @@ def of_process(lines):
 
 
 def of_files(lines):
-    """Save lines about the files of the present job."""
+    """Save lines that hold only for the present job, as those about its files do."""
     _receivers[names.FILE_REPORT](lines)
 
 

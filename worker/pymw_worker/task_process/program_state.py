@@ -121,6 +121,7 @@ class State(object):
         self._refusals = refusals
         self._late_token = self._token, token_of_rest if self._importable_by_value else None
         self.groups = [_Group(*arguments) for arguments in groups]
+        self._checked_names = _names_in_checks(self.groups)
         self._group_for_each_call = None
         for group in self.groups:
             if has_state and CALLED in group.variables:
@@ -369,7 +370,7 @@ class State(object):
         finally:
             if _current_tracer() is not tracer:  # the function's own would see, and disturb, the checks
                 sys.settrace(tracer)
-            self.checks.after_call(checks_of_call)
+            self.checks.after_call(checks_of_call, self._checked_names)
             if changes is not None:
                 changes.after_call()
             if self.pool is not None:
@@ -516,6 +517,12 @@ def describe(variable):
         if step and isinstance(step, str) and step[:2] != "__"
     ]
     return ".".join([step for step in steps if step != "cell_contents"]) or "the function"
+
+
+def _names_in_checks(groups):
+    """Return the names by which call_checks.py knows the variables of these groups."""
+    names = set([describe(variable) for group in groups for variable in group.variables])
+    return names | set([describe(CALLED), "initargs"])
 
 
 def entered():

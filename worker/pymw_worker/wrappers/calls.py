@@ -31,6 +31,7 @@ MAX_CRASHES = 20  # before any call has ended: then the computer is suspected, a
 _SPLIT_PAUSE = 0.05  # seconds between two looks for names.SPLIT, which would slow down the shortest calls
 _lexists = os.path.lexists  # taken now, because a call may replace it
 _LOOKUPS = "pymw_worker.task_process.lookups"  # it tells which call has lacked what; only workers import it
+_CALL_CHECKS = "pymw_worker.task_process.call_checks"  # only functions with a State have checks
 _ADDRESS = re.compile(" at 0x[0-9a-fA-F]+")
 # The cause of these may be the computer, or data that all calls share: the worker handles them for the job.
 _FATAL = (MemoryError, ImportError, errors.Unloadable)
@@ -74,12 +75,17 @@ class Calls(object):
         """
         task_changes = sys.modules.get("pymw_worker.task_process.task_changes")  # if the function has a State
         ended = _Ended(calls, seconds, in_parts)
+        call_checks = None if in_parts else sys.modules.get(_CALL_CHECKS)  # parts would leave unchecked
+        if call_checks is not None:
+            call_checks.begin_sharing()
         if task_changes is not None:
             task_changes.begin_series()
         try:
             return self._call_all(ended, stops, survives, self._marks(ended, len(calls), are_submits))
         finally:
             ended.close()
+            if call_checks is not None:
+                call_checks.end_sharing()
             if task_changes is not None:
                 task_changes.end_series()
 

@@ -110,7 +110,6 @@ class MulticoreInterface(Interface):
     def be_for_joblib(self, variables: dict[str, str]) -> None:
         """Behave like joblib's processes, with these environment variables. Call it before the first task."""
         self._variables = variables
-        self._data.shares_files = True
         self._pool.settings.is_single = self._may_fork = False
 
     def start_as_forks(self) -> None:

@@ -74,6 +74,7 @@ class Program:
         only_for_own_workers: Those that it has for a run on own workers, and would withhold from strangers.
         imports: The imports that loading and calling the function may cause.
         packages: The top-level names of the modules that the function can get at.
+        generators: The random generators that tasks get copies of; see task_checks.generators_in.
         versions: Tell a worker when to replace what its tasks have changed in the variables.
     """
 
@@ -91,6 +92,7 @@ class Program:
         sendable = {variable: sendable[variable] for variable in sendable if variable not in self._left_out}
         self._groups = make_groups(sendable, snapshot, workers, cache.groups)
         self._group_with = {object_id: group for group in self._groups for object_id in group.objects}
+        self.generators = task_checks.generators_in([check for each in self._groups for check in each.checks])
         self.imports: list[Import] = []
         self.packages: set[str] = set()
         self._note_imports_of_variables()

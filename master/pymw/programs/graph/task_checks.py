@@ -2,7 +2,7 @@
 
     model = RandomForestRegressor(random_state=numpy.random.RandomState(1)).fit(x, y)
     master.submit(model.predict, x)                # holds a generator, but draws nothing: no warning
-    master.submit(model.fit, x, y)                 # draws from its copy: a warning
+    master.submit(model.fit, x, y)                 # draws from its copy: a doubt
 
 pymw_worker/task_process/call_checks.py makes the checks, and pymw/dispatching/task_findings.py warns. The
 checks are pickled together with their objects, so that they refer to the task's copies.
@@ -16,7 +16,7 @@ name. Tasks with portable=True make no checks.
 from __future__ import annotations
 
 import pickle
-from collections.abc import Iterable, Iterator
+from collections.abc import Hashable, Iterable, Iterator
 from functools import partial
 from typing import Any
 
@@ -60,6 +60,21 @@ def after(variable_values: list[Any], checks: list[PickledCall]) -> list[Any]:
     if not checks:
         return variable_values
     return [*variable_values, PickledCall(call_checks.watch, checks)]
+
+
+def generators_in(checks: list[PickledCall]) -> dict[str, dict[Hashable, Any]]:
+    """Return the generators that these checks watch: by their variable's name, and then by id and state."""
+    generators: dict[str, dict[Hashable, Any]] = {}
+    for check in checks:
+        kind, arguments = check.__reduce__()
+        if kind is call_checks.CopiedGenerator:
+            name, generator = arguments
+            generators.setdefault(name, {})[_identity_of(generator)] = generator
+    return generators
+
+
+def _identity_of(generator: Any) -> tuple[int, int]:
+    return id(generator), hash(pickle.dumps(generator))
 
 
 class TaskChecks:
@@ -116,7 +131,7 @@ class TaskChecks:
     def _was_sent_before(self, generator: Any) -> bool:
         """Return whether an earlier call has had the same generator in the same state."""
         sent = self._workers.sent_generators
-        key = id(generator), hash(pickle.dumps(generator))
+        key = _identity_of(generator)
         if key in sent:
             return True
         if len(sent) >= _MAX_REMEMBERED_GENERATORS:

@@ -172,7 +172,7 @@ class Reducer:
             return _masked_array, (array.data, numpy.ma.getmask(array), array.view().fill_value)
         if any(getattr(cls, name) is not getattr(numpy.ndarray, name) for name in _PICKLING_METHODS):
             return None
-        if self._store.shares_files and _is_in_shared_file(array):
+        if _is_in_shared_file(array):
             return _reduce_memmap(array)
         return self._reduce_elements(cls, numpy.asarray(array))
 
@@ -217,7 +217,7 @@ def _is_in_shared_file(array: Any) -> bool:
 
 
 def _reduce_memmap(array: Any) -> Any:
-    """Return how to pickle an array by the name of its file: programs for joblib collect results in these."""
+    """Return how to pickle an array by the name of its file: programs collect results in these."""
     memmap = owner_of(array)
     mode = "r+" if array.flags.writeable else "r"
     file = PickledCall(_memmap, str(memmap.filename), mode, memmap.offset, memmap.nbytes)

@@ -107,14 +107,9 @@ class _Original(NamedTuple):
 
 
 class Store:
-    """The copies of one interface. Its methods return None if there is no room for another.
-
-    Attributes:
-        shares_files: Whether a numpy.memmap is sent as the name of its file.
-    """
+    """The copies of one interface. Its methods return None if there is no room for another."""
 
     def __init__(self, folder: Callable[[], str]) -> None:
-        self.shares_files = False
         self._folder = folder
         self._lock = threading.Lock()
         # An entry is only a guess: what is at that address now is compared with it.

@@ -1,0 +1,90 @@
+"""Decides whether a call that has drawn from its copy of a generator repeats the numbers of another call.
+
+    master.submit(model.fit, x)        # gets the numbers that the program would have got
+    master.submit(model.fit, y)        # gets the same ones again, where the program would have got the next
+
+Generators count as the same only if they are one object in one state. Programs create equal ones on purpose,
+as in `Model(alpha, RandomState(0))`, and then a loop has equal numbers, too.
+"""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable, Hashable
+from typing import Any
+from weakref import WeakKeyDictionary
+
+from pymw_worker.task_process import call_checks
+
+from pymw.dispatching.time_left import TaskSources
+from pymw.interfaces.base import Task
+
+_MAX_REMEMBERED = 1000
+
+_Generators = dict[Hashable, Any]  # by what tells each, in its present state, from all others
+
+
+class CopiedGenerators:
+    """The generators that the calls of one master have drawn from. Any thread may use it.
+
+    Args:
+        unfinished: Returns the tasks that have not ended.
+        sources: The master's maps.
+    """
+
+    def __init__(self, unfinished: Callable[[], list[Task]], sources: TaskSources) -> None:
+        self._unfinished = unfinished
+        self._sources = sources
+        self._lock = threading.Lock()
+        self._drawn: dict[Hashable, object] = {}  # holds each generator, so that no other one gets its id
+        self._of_tasks: WeakKeyDictionary[Task, dict[str, _Generators]] = WeakKeyDictionary()
+
+    def note_new(self, task: Task) -> None:
+        """Note the generators of a new task. Later it may get an equal bundle that was made of others."""
+        program = task.bundle.program if task.bundle is not None else None
+        if program is not None and program.generators:
+            self._of_tasks[task] = program.generators
+
+    def repeats_numbers(self, task: Task, name: str) -> bool:
+        """Note that a task has drawn through a variable; return whether another call has the same numbers."""
+        if name == call_checks.ARGUMENT:  # it is checked only if an earlier call has had it
+            return True
+        generators = self._generators_of(task, name)
+        is_in_map = self._has_other_calls(task)
+        with self._lock:
+            if not self._drawn.keys().isdisjoint(generators):
+                return True
+        # Tasks end in any order, but the first submit is the one that has the program's numbers.
+        if not is_in_map and self._follows_unfinished(task, name):
+            return True
+        return not self._add(generators) or is_in_map
+
+    def note_saved(self, task: Task, name: str) -> None:
+        """Note that a task has drawn through a variable in an earlier start of the run."""
+        self._add(self._generators_of(task, name))
+
+    def _add(self, generators: _Generators) -> bool:
+        """Remember generators; return whether all are new."""
+        with self._lock:
+            are_new = self._drawn.keys().isdisjoint(generators)
+            self._drawn.update(generators)
+            while len(self._drawn) > _MAX_REMEMBERED:
+                del self._drawn[next(iter(self._drawn))]
+        return are_new
+
+    def _has_other_calls(self, task: Task) -> bool:
+        work = task.work
+        return bool(work.map_name) and (work.calls > 1 or self._sources.tasks_to_come() != 0)
+
+    def _follows_unfinished(self, task: Task, name: str) -> bool:
+        """Return whether an earlier call of the same function, with the same generators, has not ended."""
+        generators = self._generators_of(task, name).keys()
+        for other in self._unfinished():
+            is_earlier = other.submitted < task.submitted and other.work is task.work
+            if is_earlier and not generators.isdisjoint(self._generators_of(other, name)):
+                return True
+        return False
+
+    def _generators_of(self, task: Task, name: str) -> _Generators:
+        """Return the program's generators in a variable. `pymw retry` knows only the variable's name."""
+        return self._of_tasks.get(task, {}).get(name) or {name: None}

@@ -1,0 +1,60 @@
+"""Turns the doubts that are proven into a DoubtError, for a task that has just ended and for a saved one.
+
+    rng = numpy.random.default_rng(1)
+    list(master.map(lambda _: rng.normal(), range(200)))    # must not return 200 equal numbers
+
+Only the kinds in `Cause` raise. Honest programs often give cause for the other doubts, which stay warnings.
+The reasons are a fact of the task's log, so a run saves them with the value, whatever the option `doubts` is.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from enum import Enum
+from typing import Any, NamedTuple
+
+from pymw import terminal
+from pymw.errors import DoubtError
+from pymw.tasks import log_facts
+from pymw.tasks.ending import Ending
+
+RAISE, WARN = "raise", "warn"  # the values of the option `doubts`
+_MAX_REASONS = 5  # of one task: a volunteer can give any number
+
+
+class Cause(Enum):
+    """What a call has done. Runs save these strings."""
+
+    LOOKUP = "lookup"  # it has looked for something that the program has, and that was not sent
+    LEFT_FILES = "left-files"
+    GENERATOR = "generator"
+    SHARED_ARRAY = "shared-array"
+
+
+class Reason(NamedTuple):
+    """Why a call differs from the program's own. The message names the thing and the cure."""
+
+    cause: Cause
+    message: str
+
+
+def note(end: Ending, reasons: Iterable[Reason]) -> list[Reason]:
+    """Put the first few reasons into the facts of an ending, and return them."""
+    kept = list(dict.fromkeys(reasons))[:_MAX_REASONS]
+    lines = [f"{reason.cause.value} {terminal.in_a_line(reason.message)}" for reason in kept]
+    end.facts = {**end.facts, log_facts.WRONG: "\n".join(lines)}
+    return kept
+
+
+def reasons_of(end: Ending) -> list[Reason]:
+    """Return what `note` has put into an ending, except causes that only later releases know."""
+    causes = {cause.value: cause for cause in Cause}
+    lines = [line.partition(" ") for line in end.facts.get(log_facts.WRONG, "").splitlines()]
+    return [Reason(causes[word], message) for word, _, message in lines if word in causes]
+
+
+def error_for(reasons: Iterable[Reason], value: Any, raised: BaseException | None = None) -> DoubtError:
+    """Return the exception for a call that has returned a value, or else has raised another exception."""
+    error = DoubtError(". ".join(reason.message for reason in reasons), value)
+    error.__cause__ = raised
+    return error

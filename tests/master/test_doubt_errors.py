@@ -1,0 +1,125 @@
+"""A call that is known to differ from the program's own raises DoubtError, and honest calls do not."""
+
+import multiprocessing
+import random
+from contextlib import closing
+
+import numpy as np
+import pymw
+import pytest
+from pymw.runs.again import Again
+from pymw_worker.task_process import call_checks
+
+pytestmark = [pytest.mark.moderate, pytest.mark.filterwarnings("ignore:.* uses a random generator")]
+
+SOON = 120
+FIRST_NUMBER = random.Random(1).random()
+
+
+@pytest.fixture(scope="module", params=["multicore", pytest.param("generic", marks=pytest.mark.slow)])
+def master(request):
+    with pymw.Master(request.param, max_workers=1, progress=False) as made:
+        yield made
+
+
+def script(source, **variables):
+    """Return the function `call` of a script with these variables."""
+    names = {"__name__": "__main__", **variables}
+    exec(source, names)
+    return names["call"]
+
+
+def drawing():
+    return script("def call(_=None): return rng.random()", rng=random.Random(1))
+
+
+def outcomes(futures):
+    return [future.exception(SOON) or future.result() for future in futures]
+
+
+def are_errors(outcomes, words):
+    return [type(outcome) is pymw.DoubtError and words in str(outcome) for outcome in outcomes]
+
+
+@pytest.mark.parametrize("chunksize", [None, 3])
+def test_each_call_of_a_map_raises_if_it_draws_from_a_copy(master, chunksize):
+    errors = list(master.map(drawing(), range(5), chunksize=chunksize, errors="return"))
+    assert are_errors(errors, "a random generator") == [True] * 5
+    assert all(type(error.value) is float for error in errors)
+
+
+def test_a_generator_raises_from_the_second_submit_on_and_is_not_retried(master):
+    call = script("def call(): return [rng.random()]", rng=random.Random(2))
+    futures = [master.options(retries=2).submit(call) for _ in range(3)]
+    first, *others = outcomes(futures)
+    assert first == [random.Random(2).random()]
+    assert are_errors(others, "rng.spawn") == [True, True]
+    assert [future.attempts for future in futures] == [1, 1, 1]
+
+
+def test_equal_generators_that_the_program_creates_on_purpose_do_not_raise(master):
+    class Model:
+        def __init__(self):
+            self.generator = random.Random(1)
+
+        def fit(self):
+            return self.generator.random()
+
+    assert outcomes([master.submit(Model().fit) for _ in range(3)]) == [FIRST_NUMBER] * 3
+
+
+def test_a_write_to_a_copy_of_shared_memory_raises(master):
+    call = script("def call(n):\n if n: shared[n] = 1\n return n", shared=multiprocessing.RawArray("i", 3))
+    read, *written = outcomes([master.submit(call, number) for number in range(3)])
+    assert read == 0
+    assert are_errors(written, "in shared memory") == [True, True]
+    assert [error.value for error in written] == [1, 2]
+
+
+def test_writes_to_a_memmap_arrive_from_own_cores(tmp_path):
+    whole = np.memmap(tmp_path / "results", "i8", "w+", shape=4)
+    call = script("def call(n, view): whole[n] = view[n] = n + 1", whole=whole)
+    with pymw.Master(1) as master:
+        list(master.map(call, range(2), [np.asarray(whole)[2:]] * 2))
+    assert whole.tolist() == [1, 2, 1, 2]
+
+
+def test_a_check_that_has_no_time_is_made_before_the_values_leave(monkeypatch):
+    reported = []
+    monkeypatch.setattr(call_checks, "_process", call_checks._Process())
+    monkeypatch.setattr(call_checks, "_FREE_SECONDS", -100.0)
+    monkeypatch.setattr(call_checks, "report", lambda *finding: reported.append(finding))
+    array = np.zeros(2)
+    call_checks.watch([call_checks.SharedArray("array", array)])
+    array[0] = 1
+    call_checks.FunctionChecks().after_call([], {"array"})
+    assert reported == [(call_checks.SHARED_ARRAY, "array")]
+    call_checks.begin_sharing()
+    array[1] = 1
+    call_checks.FunctionChecks().after_call([], {"array"})
+    assert len(reported) == 1
+    call_checks.end_sharing()
+    assert len(reported) == 2
+
+
+@pytest.mark.slow
+def test_a_run_raises_again_without_computing_unless_it_is_told_to_warn(tmp_path, caplog):
+    folder, values = tmp_path / "run", []
+    for doubts in ("raise", "raise", "warn", "raise"):
+        with pymw.Master(1, run=folder, doubts=doubts) as master:
+            got = list(master.map(drawing(), range(2), errors="return"))
+        assert are_errors(got, "a random generator") == [doubts == "raise"] * 2
+        assert ("a random generator" in caplog.text) == (doubts == "warn")
+        caplog.clear()
+        values.append([getattr(each, "value", each) for each in got])
+    assert values == [values[0]] * 4
+    saved = pymw.load_run(folder)
+    assert [(task.state, task.attempts) for task in saved] == [("failed", 1)] * 2
+    assert [task.exception.value for task in saved] == values[0]
+    with closing(Again(pymw.MulticoreInterface(1), folder)) as again:
+        assert again.submit_failed() == []
+
+
+def test_the_option_has_two_values():
+    with pytest.raises(ValueError, match='"raise" or "warn"'):
+        pymw.Options(doubts="ignore")

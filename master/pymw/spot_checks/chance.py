@@ -1,6 +1,7 @@
 """Notices whether a repeated call draws from an unseeded generator of `random` or numpy.
 
-Repetitions cannot tell: `random.random() < 0.02` is often the same twenty times. In doubt, a call has drawn.
+Repetitions cannot tell: `random.random() < 0.02` is often the same twenty times. So the message about such a
+difference names that chance. In doubt, a call has drawn.
 """
 
 from __future__ import annotations

@@ -25,6 +25,10 @@ _MAX_LISTED = 8
 _MAX_REORDERED, _MAX_LEVELS, _MAX_ITEM = 100_000, 6, 300  # items, containers and characters to look at
 _VERSION = re.compile(r"\d{1,2}\.\d{1,2}(\.\d{1,3})?")  # the rest of that fact is a volunteer's text
 
+_RARE = (
+    "The call also draws random numbers without a seed, which changed nothing in its repetitions: "
+    "if the difference may be a rare outcome, pass each call a seed"
+)
 _LACKS_STATE = "The task lacks some of the program's state, and no computer is at fault"
 _REMEDY_FOR_STATE = (
     "Look for a setting, a parsed flag or an added attribute that the function uses, and pass it as an "
@@ -92,14 +96,16 @@ class Report:
     def doubt(self, sample: Sample, check: Check) -> str:
         """Return the message about the first difference of a check."""
         position, difference = next(iter(check.differences().items()))
+        chance = f". {_RARE}" if check.reply.has_drawn else ""
         if check.is_of_program:
             finding = f"{_call(sample, check, position)} differs from the same call in your program"
             advice = _remedy_for_order(check.outcomes[position]) or _REMEDY_FOR_STATE
-            return _message(finding, check, difference, f"{_LACKS_STATE}. {advice}")
+            return _message(finding, check, difference, f"{_LACKS_STATE}. {advice}{chance}")
         computer = f"computer {sample.computer[:_MAX_NAME]}" if sample.computer else "a worker"
         version = _VERSION.search(sample.python)
         system = sample.source.platform[:_MAX_NAME] + (f", Python {version[0]}" if version else "")
         remedy = _remedy_for_order(check.outcomes[position]) or self._remedy(sample, difference)
+        remedy += chance
         return _message(
             f"{_call(sample, check, position)} differs on {computer} ({system})",
             check,

@@ -86,8 +86,9 @@ class Check:
                 self._compare_steady_fields()
             if not self.differences():
                 return
-            # Only now: many of scikit-learn's estimators draw a seed that changes no score.
-            if self.reply.has_drawn or reply.has_drawn:
+            # A draw alone is no excuse: jax's start and many estimators draw numbers that change no value.
+            self.reply.has_drawn |= reply.has_drawn
+            if self.reply.has_drawn and self._varying:
                 raise UncheckedError(reasons.UNSEEDED)
 
     def _find_varying(self, again: _Values) -> None:

@@ -312,12 +312,15 @@ def test_the_scores_of_scikit_learn_are_compared(run, search):
     assert "0 differed" in output and "(without the fields that vary here: fit_time, score_time)" in output
 
 
-def test_a_rare_random_event_is_not_accused(run):
+def test_a_draw_excuses_a_difference_only_if_the_value_varies(run):
     output = run("""
-        def rare(): return random.random() < (1e-12 if is_check() else 2)
-        with checked() as master: master.submit(rare)
+        repeat_only_twice()
+        def steady(): return random.random() < (1e-12 if is_check() else 2)
+        def varies(): return {"drawn": random.random(), "rare": steady()}
+        with checked() as master: master.submit(steady), master.submit(varies)
     """)
-    assert "rare on generic (it draws random numbers without a seed)" in output and "0 differed" in output
+    assert "steady() differs" in output and "may be a rare outcome, pass each call a seed" in output
+    assert "varies on generic (it draws random numbers without a seed)" in output and "1 differed" in output
 
 
 def test_each_script_is_checked_by_the_value_that_the_program_gets(run, tmp_path):

@@ -129,7 +129,7 @@ def test_a_wrong_worker_is_still_blamed_if_the_program_agrees_with_the_repetitio
     assert "0 values agreed, 1 differed" in output
 
 
-def test_hash_seeds_threads_and_chance_are_no_lack_of_state(run, monkeypatch):
+def test_hash_seeds_and_threads_are_no_lack_of_state(run, monkeypatch):
     monkeypatch.setenv("PYTHONHASHSEED", "77")
     output = run("""
         repeat_only_twice()
@@ -137,14 +137,21 @@ def test_hash_seeds_threads_and_chance_are_no_lack_of_state(run, monkeypatch):
         def words(): return list(WORDS)
         def threads():  # a volunteer's worker sets this variable, but that of generic does not
             return os.environ.get("BLIS_NUM_THREADS", "all" if is_fork() or is_check() else "1")
-        def rare(): return random.random() < (2 if is_fork() else 1e-12)
         with checked() as master:
-            for function in (words, threads, rare): master.submit(function)
+            for function in (words, threads): master.submit(function)
     """)
     depends = "its value depends on the order of a set or on the number of threads"
-    unseeded = "it draws random numbers without a seed"
-    assert not_compared(output) == {"words": depends, "threads": depends, "rare": unseeded}
+    assert not_compared(output) == {"words": depends, "threads": depends}
     assert "0 differed" in output and "differs" not in output
+
+
+def test_a_draw_that_changes_no_value_hides_no_lack_of_state(run):
+    output = run("""
+        repeat_only_twice()
+        def precise(): return random.random() < 2 and (1.0 if is_fork() else 0.0)
+        with checked() as master: master.submit(precise)
+    """)
+    assert "value is 0.0 in the task, and 1.0 in your program" in output and "1 differed" in output
 
 
 def test_data_that_have_changed_since_they_were_read_accuse_nobody(run):

@@ -14,7 +14,7 @@ from pathlib import Path
 from types import SimpleNamespace
 from typing import NamedTuple, NoReturn
 
-from pymw_worker.posix import call_filter, census, process
+from pymw_worker.posix import call_filter, census, control_groups, process
 from pymw_worker.posix.guard import Guard
 from pymw_worker.posix.memory_watch import MemoryWatch
 
@@ -86,6 +86,14 @@ def show_system_calls(channel: socket.socket, replaced: Sequence[int] = ()) -> b
         return True
 
 
+def _processes_of_all_checks() -> list[int]:
+    """Return those of all of the program's guards. Many small forks can use up the memory together."""
+    siblings = census.children_of(os.getppid())
+    guards = {pid for pid in siblings if __package__ in control_groups.read(f"/proc/{pid}/cmdline")}
+    calls = [call for guard in guards | {os.getpid()} for call in census.children_of(guard)]
+    return list(census.with_descendants(calls))
+
+
 class _Watch:
     """Watches the call's process and its descendants."""
 
@@ -101,7 +109,7 @@ class _Watch:
         self._child, self._channel, self._journal, self._hangs = child, channel, journal, of_fork
         started = SimpleNamespace(pid=child, stdout=None, stderr=None)
         self._tree = process.Tree(started, last_resort, last_resort.dismiss)
-        self._memory = MemoryWatch(self._processes)
+        self._memory = MemoryWatch(_processes_of_all_checks)
 
     def run(self, program: int) -> NoReturn:
         """End all processes, and this one, when the call's has ended or the program's descriptor says so."""

@@ -147,13 +147,35 @@ def test_closing_gives_up_a_fork_that_takes_far_longer_than_its_task(run, option
     assert "(it takes too long here)" in output and "Spot checks" in output
 
 
-def test_the_guard_ends_a_fork_and_a_repetition_before_the_memory_runs_out(run, tmp_path, monkeypatch):
+@pytest.fixture
+def short_memory(tmp_path, monkeypatch):
+    """The guards see 1000 MB, which are nearly gone."""
     meminfo = Meminfo(tmp_path / "kernel")
     meminfo.set(10)
     (tmp_path / "kernel" / "sitecustomize.py").write_text(
         f"import sys\nif 'spot_checks import' in str(sys.orig_argv): {meminfo.statement}"
     )
     monkeypatch.setenv("PYTHONPATH", str(tmp_path / "kernel"), prepend=":")
+
+
+def test_forks_that_are_small_by_themselves_give_way_together(run, short_memory):
+    output = run("""
+        def grow():
+            data = b"x" * (40 << 20)
+            time.sleep(600)
+        def one(): return is_fork() and grow() or 1
+        def two(): return is_fork() and grow() or 1
+        def three(): return is_fork() and grow() or 1
+        with checked() as master:
+            for function in (one, two, three): master.submit(function)
+            checker = master._dispatcher.spot_checks
+            while "memory" not in str(checker._first_calls.reasons): time.sleep(0.05)
+            checker.stop()  # those that are left may be too small to be a cause
+    """)
+    assert "this computer has too little memory for it" in not_compared(output).values()
+
+
+def test_the_guard_ends_a_fork_and_a_repetition_before_the_memory_runs_out(run, short_memory):
     output = run("""
         def grow():
             data = b"x" * (200 << 20)

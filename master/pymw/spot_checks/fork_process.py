@@ -26,7 +26,7 @@ from pymw_worker.task_process import confinement, function
 from pymw.spot_checks import forking, guard, inherited, process, protection, reasons, uses
 from pymw.spot_checks.process import Reply
 
-READY = b"."  # for the program: the fork has none of its files any more
+READY = b"."  # for the program: the fork has a guard
 
 _START = "import sys;sys.path[:]=sys.argv[2:];from pymw.spot_checks import guard;guard.main()"
 
@@ -35,6 +35,7 @@ class Program(NamedTuple):
     """The connection to the program, and what it has had to change for the fork."""
 
     connection: socket.socket
+    hold: int  # the descriptor of its Hold
     blocked_signals: Iterable[int]
     collects_garbage: bool
 
@@ -44,7 +45,8 @@ def main(call: Callable[[], object], slot: Path, program: Program) -> NoReturn:
     try:
         os.setsid()
         signal.signal(signal.SIGCHLD, signal.SIG_DFL)  # the guard and the sandbox wait for their children
-        shared = inherited.give_up(program.connection.fileno(), slot / "empty")
+        shared = inherited.give_up([program.connection.fileno(), program.hold], slot / "empty")
+        os.close(program.hold)
         guards_end, own_end = socket.socketpair()
         own_end.setblocking(True)  # whatever the program's socket.setdefaulttimeout says
         if child := os.fork():

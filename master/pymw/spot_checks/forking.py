@@ -32,6 +32,8 @@ from itertools import chain, repeat, starmap, tee
 from operator import methodcaller
 from typing import Any
 
+from pymw.spot_checks.hold import Hold
+
 Step = Callable[[], object]
 
 # Each PyThreadState begins with the pointers `prev`, `next` and `interp` (Include/cpython/pystate.h).
@@ -59,10 +61,11 @@ def is_possible() -> bool:
     return bool(after_links.value == _c_function("PyInterpreterState_Get")())
 
 
-def fork() -> int:
+def fork(hold: Hold) -> int:
     """Do what os.fork does, but leave the handlers to `run_handlers`. Raises OSError.
 
-    The fork's garbage collector is off, and nothing traces it.
+    The fork's garbage collector is off, and nothing traces it. The program's Python threads stand still until
+    the fork releases `hold`.
     """
     steps: list[Step] = [
         partial(sys.settrace, None),
@@ -74,10 +77,10 @@ def fork() -> int:
         partial(_postponed.extend, chain.from_iterable(_handler_lists)),
         partial(deque, map(list.clear, _handler_lists)),
     ]
-    child = _fork(steps)
+    child = _fork(steps, hold.steps_of_program())
     if not child:
         # The C libraries still count on the program's threads, and their handlers would wait for them.
-        os.fork = partial(_fork, [])
+        os.fork = partial(_fork, [], [])
     return child
 
 
@@ -90,13 +93,16 @@ def run_handlers() -> None:
             handler()
 
 
-def _fork(first_steps: list[Step]) -> int:
-    """Fork, and take these steps in the fork before its interpreter is repaired. Raises OSError."""
+def _fork(first_steps: list[Step], own_steps: list[Step]) -> int:
+    """Fork, and take the first steps in the fork before its interpreter is repaired. Raises OSError.
+
+    This process takes its own steps before any other thread gets the GIL.
+    """
     libc = ctypes.PyDLL(None, use_errno=True)  # unlike CDLL, it keeps the GIL
     repair = ctypes.PYFUNCTYPE(None)(("PyOS_AfterFork_Child", ctypes.pythonapi))
     steps_by_result = {0: [*first_steps, repair]}
     for_steps, for_caller = tee(starmap(libc._Fork, [()]))
-    steps = chain.from_iterable(map(steps_by_result.get, for_steps, repeat([])))
+    steps = chain.from_iterable(map(steps_by_result.get, for_steps, repeat(own_steps)))
     child: int = -1
     _imp.acquire_lock()  # as in os.fork; in the fork, `repair` releases it
     try:

@@ -16,6 +16,7 @@ import os
 import re
 import signal
 import sys
+from collections.abc import Collection
 from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
@@ -48,9 +49,9 @@ class _Mapping(NamedTuple):
     path: str
 
 
-def give_up(kept: int, empty_file: Path) -> Inherited:
-    """Replace all descriptors but one, and hide mappings that could affect the program. Raises OSError."""
-    descriptors = [each for each in _open_descriptors() if each != kept]
+def give_up(kept: Collection[int], empty_file: Path) -> Inherited:
+    """Replace all other descriptors, and hide mappings that could affect the program. Raises OSError."""
+    descriptors = [each for each in _open_descriptors() if each not in kept]
     # A mapping keeps its file open, and so its lock.
     locked = [each for each in descriptors if b"\nlock:" in _description("self", each)]
     hidden_inodes = {os.fstat(descriptor).st_ino for descriptor in locked}

@@ -11,10 +11,11 @@ import socket
 import threading
 import time
 from collections.abc import Callable
-from contextlib import suppress
+from contextlib import closing, suppress
 from pathlib import Path
 
 from pymw.spot_checks import fork_process, forking, hangs, reasons
+from pymw.spot_checks.hold import Hold
 from pymw.spot_checks.reasons import UncheckedError
 from pymw.system import forks
 
@@ -69,13 +70,13 @@ class ProgramFork:
 
     def _fork(self, call: Callable[[], object]) -> socket.socket:
         """Return the connection to the fork, which its guard takes over."""
-        with forks.delayed:  # another fork would keep the guard's end open
+        with forks.delayed, closing(Hold()) as hold:  # another fork would keep the guard's end open
             own_end, guards_end = socket.socketpair()
             # The program's handlers must not run in the fork, which gets Ctrl-C until it has its own session.
             blocked = signal.pthread_sigmask(signal.SIG_BLOCK, signal.valid_signals())
-            program = fork_process.Program(guards_end, blocked, gc.isenabled())
+            program = fork_process.Program(guards_end, hold.descriptor, blocked, gc.isenabled())
             try:
-                self._guard = forking.fork()
+                self._guard = forking.fork(hold)
                 if not self._guard:
                     fork_process.main(call, self.slot, program)
             except BaseException:
@@ -87,10 +88,7 @@ class ProgramFork:
         return own_end
 
     def _wait_until_ready(self, connection: socket.socket) -> None:
-        """Wait until the fork has given up the program's files. Raises UncheckedError.
-
-        Otherwise the program might close a file, and still find it locked.
-        """
+        """Wait until the fork has a guard. Raises UncheckedError."""
         watch = hangs.Watch()
         while not _is_readable(connection):
             if watch.look([self._guard]) or time.monotonic() - self.began > _START_TIMEOUT:

@@ -147,6 +147,27 @@ def test_closing_gives_up_a_fork_that_takes_far_longer_than_its_task(run, option
     assert "(it takes too long here)" in output and "Spot checks" in output
 
 
+def test_a_thread_finds_no_lock_that_it_has_closed(run):
+    output = run("""
+        import fcntl, threading
+        refusals, is_over = [], threading.Event()
+        def lock_again_and_again():
+            while not is_over.is_set():
+                with open("locked", "w") as file:
+                    try: fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+                    except OSError as error: refusals.append(error)
+                    time.sleep(0.001)
+        thread = threading.Thread(target=lock_again_and_again); thread.start()
+        def one(): return 1
+        def two(): return 2
+        with checked() as master:
+            master.submit(one).result(), master.submit(two).result()
+            is_over.set(), thread.join()
+        print(len(refusals), "refusals")
+    """)
+    assert "\n0 refusals" in "\n" + output and not_compared(output) == {}
+
+
 @pytest.fixture
 def short_memory(tmp_path, monkeypatch):
     """The guards see 1000 MB, which are nearly gone."""

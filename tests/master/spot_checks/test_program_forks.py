@@ -33,7 +33,7 @@ COUNTS_FORKS = """
         import atexit
         from pymw.spot_checks import forking
         fork, forks = forking.fork, []
-        forking.fork = lambda: forks.append(1) or fork()
+        forking.fork = lambda hold: forks.append(1) or fork(hold)
         atexit.register(lambda: print("forks:", len(forks)))
 """
 BOTH = "differs from the same call in your program: value is 20 in the task, and 1000 in your program"

@@ -18,7 +18,7 @@ import pymw
 import pytest
 from pymw import errors
 from pymw.boinc.remote.account_key import VARIABLE
-from pymw.dispatching.narrow_computers import NumpyIntegers, Repetitions
+from pymw.dispatching.narrow_computers import NarrowIntegers, Repetitions
 from pymw.programs import code_bundle
 from pymw.programs.bundles.several_calls import SeveralCalls
 from pymw.results.call_record import CallLog, CallRecord, ending_of
@@ -275,6 +275,28 @@ def test_an_overflow_behind_another_exception_is_repeated(unlike: Site) -> None:
         assert future.result(SOON) == WIDE
 
 
+def platform_with_numpy(_: object = None) -> str:
+    with suppress(ImportError):
+        import numpy  # noqa: F401
+    return platform_here()
+
+
+@pytest.mark.parametrize("by_url", [False, True])
+def test_numpy_stays_on_wide_computers_while_they_suffice_for_the_quorum(unlike, by_url, caplog) -> None:
+    project = unlike.url if by_url else unlike.project.folder
+    with pymw.Master("boinc", project=project, environment=False) as master:
+        with unlike.clients[1].lock:  # only the narrow computer asks
+            kept = master.submit(platform_with_numpy)
+            assert master.options(platforms="32-bit").submit(platform_with_numpy).result(SOON) == NARROW
+        assert kept.result(SOON) == WIDE
+        wide_computers = master._interface._jobs._wide
+        bundle = code_bundle.pickled(platform_with_numpy)
+        assert WIDE in wide_computers.restricted(bundle, Options(), quorum=1).platforms
+        assert not wide_computers.restricted(bundle, Options(), quorum=2).platforms
+        assert not wide_computers.restricted(code_bundle.pickled(platform_here), Options(), 1).platforms
+    assert caplog.text.count(f"leave out the computers with {NARROW}") == 1
+
+
 def uses_pandas() -> int:
     import pandas
 
@@ -300,5 +322,5 @@ def test_where_the_integer_of_numpy_is_narrower(function, facts, options, remedy
     task = SimpleNamespace(
         work=SimpleNamespace(name="task"), bundle=code_bundle.pickled(function), options=Options(**options)
     )
-    NumpyIntegers().check(task, Ending(ending.VALUE, facts=facts))
+    NarrowIntegers().check(task, Ending(ending.VALUE, facts=facts))
     assert remedy in caplog.text if remedy else not caplog.text

@@ -65,7 +65,7 @@ from pymw.tasks.ending import Ending
 from pymw.tasks.findings import Findings
 
 if TYPE_CHECKING:
-    from pymw.dispatching.narrow_computers import ExcludedPlatforms, NumpyIntegers, Repetitions
+    from pymw.dispatching.narrow_computers import ExcludedPlatforms, NarrowIntegers, Repetitions
     from pymw.dispatching.printed_output import PrintedOutput
     from pymw.dispatching.repairs.repairer import Repairer
     from pymw.dispatching.waiting_display import Stoppable
@@ -151,14 +151,14 @@ class Dispatcher(Owner):
         self._unread = UnreadFailures()
         self._repairer: Repairer | None = None
         self._repetitions: Repetitions | None = None
-        self._integers: NumpyIntegers | None = None
+        self._integers: NarrowIntegers | None = None
         self._excluded: ExcludedPlatforms | None = None
         if interface.has_runtimes:  # elsewhere tasks have the program's own packages
             repairer = interrupts.import_module("pymw.dispatching.repairs.repairer")
             self._repairer = repairer.Repairer(interface, self.tasks, self._take_ends)
         if interface.on_volunteers:
             narrow = interrupts.import_module("pymw.dispatching.narrow_computers")
-            self._repetitions, self._integers = narrow.Repetitions(interface), narrow.NumpyIntegers()
+            self._repetitions, self._integers = narrow.Repetitions(interface), narrow.NarrowIntegers()
             self._excluded = narrow.ExcludedPlatforms()
         self._match = match
         self._limits = Limits()

@@ -3,7 +3,8 @@
     master.submit(bytes, 3_000_000_000)                              # OverflowError on 32 bits
     master.submit(lambda: int((numpy.arange(10_000) ** 2).sum()))    # -1724114088 there, without any error
 
-The first is repeated on 64 bits. The second cannot be detected, so the program gets a warning.
+The first is repeated on 64 bits. The second cannot be detected, so such a task goes to 32 bits only if the
+project has too few other computers (interfaces/boinc/wide_computers.py). The program then gets a warning.
 """
 
 from __future__ import annotations
@@ -11,28 +12,22 @@ from __future__ import annotations
 import logging
 import math
 import re
-import sys
 import time
 from collections.abc import Collection
-from functools import cached_property
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from pymw_worker.boinc.exit_codes import stated_kill
 
 from pymw import results
 from pymw.errors import PyMWError
-from pymw.interfaces import task_imports
 from pymw.interfaces.base import Interface, Task
+from pymw.interfaces.numpy_integers import NumpyIntegers
 from pymw.programs.bundles.several_calls import SeveralCalls
-from pymw.programs.code_bundle import CodeBundle
 from pymw.system import doubts
 from pymw.tasks import ending, log_facts, platform_names
 from pymw.tasks.ending import Ending
 from pymw.tasks.options import Options
 from pymw.tasks.platform_names import NARROW, WIDE
-
-if TYPE_CHECKING:
-    from pymw_packager.layers.reported import Catalogue
 
 log = logging.getLogger("pymw")
 
@@ -46,7 +41,6 @@ _LIMIT = re.compile(
 _SEARCHED = 20_000  # characters at the end of a traceback, which a volunteer has written
 _LOOK_SECONDS = 10.0  # between two questions to the project: all calls of a map may overflow
 _TOPIC = "default integer"  # one warning for all functions and platforms
-_MAX_CHECKED = 1000  # code bundles that are remembered not to use numpy
 
 
 class Repetitions:
@@ -138,12 +132,12 @@ class ExcludedPlatforms:
             )
 
 
-class NumpyIntegers:
+class NarrowIntegers:
     """Warns once if numpy's default integer was narrower in a task than it is in the program."""
 
     def __init__(self) -> None:
         self._warnings = doubts.Doubts()
-        self._needs_numpy: dict[tuple[str, tuple[str, ...]], bool] = {}  # by bundle's digest and packages
+        self._integers = NumpyIntegers()
 
     def check(self, task: Task, end: Ending) -> None:
         """Look at an attempt that has ended."""
@@ -153,61 +147,15 @@ class NumpyIntegers:
         platform = platform_names.known().get(name) if name else None
         if platform is None or task.options.runtime:  # the runtime's numpy has 64 bits on every computer
             return
-        bits, is_windows = platform.bits, platform.system == "windows"
-        if (bits == 64 and not is_windows) or not self._uses_numpy(task):
+        if platform.bits == 64 and platform.system != "windows":
+            return
+        if task.bundle is None or not self._integers.are_used(task.bundle, task.options.packages):
             return
         # A task without layers does not name its packages. They are usually the program's.
         named = _NUMPY.search(end.facts.get("packages", ""))
-        major = int(named[1]) if named else self._own_major or 2
-        own_bits = 64 if sys.maxsize > 2**32 else 32
-        here = _default_bits(own_bits, sys.platform == "win32", self._own_major or major)
-        if _default_bits(bits, is_windows, major) < here:
+        major = int(named[1]) if named else self._integers.usual_major
+        if self._integers.are_narrower(platform, major):
             self._warnings.warn(_warning(task.work.name, platform.name, major), _TOPIC)
-
-    def _uses_numpy(self, task: Task) -> bool:
-        """Return whether a task's code or arguments need numpy, or a library that needs it."""
-        bundle, packages = task.bundle, task.options.packages
-        if bundle is None:
-            return False
-        key = bundle.unbound_digest, packages
-        answer = self._needs_numpy.get(key)
-        if answer is None:
-            if len(self._needs_numpy) >= _MAX_CHECKED:
-                self._needs_numpy.clear()
-            answer = self._needs_numpy[key] = self._leads_to_numpy(bundle, packages)
-        return answer
-
-    def _leads_to_numpy(self, bundle: CodeBundle, packages: tuple[str, ...]) -> bool:
-        try:
-            imports = task_imports.of(bundle)
-            modules = imports.certain | imports.optional
-            if "numpy" in bundle.speaks_of or "numpy" in modules:
-                return True
-            return bool(modules or packages) and "numpy" in self._catalogue.sent_with(modules, packages)
-        except Exception:  # the program's own finders may raise anything, and the task must still end
-            log.debug("the packages of a task cannot be looked up", exc_info=True)
-            return False
-
-    @cached_property
-    def _catalogue(self) -> Catalogue:
-        from pymw_packager.layers.reported import Catalogue  # noqa: PLC0415  slow to import
-
-        return Catalogue()
-
-    @cached_property
-    def _own_major(self) -> int | None:
-        """The major version of the program's numpy, which it need not have imported; None without one."""
-        from importlib import metadata  # noqa: PLC0415  slow to import
-
-        try:
-            return int(metadata.version("numpy").partition(".")[0])
-        except (metadata.PackageNotFoundError, ValueError):
-            return None
-
-
-def _default_bits(pointer_bits: int, is_windows: bool, numpy_major: int) -> int:
-    """Return the size of numpy's default integer. Before numpy 2 it was C's long, and not a pointer."""
-    return 32 if is_windows and numpy_major < 2 else pointer_bits
 
 
 def _warning(function: str, platform: str, numpy_major: int) -> str:

@@ -105,7 +105,7 @@ class Environments:
         remedy: Callable[[], str],
         preparation: Preparation,
         is_rehearsal: bool = False,
-        limits: Callable[[Options], tuple[str, ...]] = lambda options: (),
+        limits: Callable[[CodeBundle, Options], tuple[str, ...]] = lambda code, options: (),
         has_other_versions: bool = False,
     ) -> None:
         self.warnings = doubts.Doubts()
@@ -236,7 +236,7 @@ class Environments:
             options.environment,
             reported,
             package_files,
-            self._limits(options),
+            self._limits(code, options),
         )
 
     def _current(self, request: Request) -> _Plans:

@@ -94,7 +94,7 @@ class EmbeddedBackend(Backend):
     def platform_offer(self, has_card: bool) -> PlatformOffer:
         return PlatformOffer.of_embedded_project()
 
-    def attended_platforms(self) -> tuple[str, ...]:
+    def attended_platforms(self) -> Mapping[str, int]:
         return self._project.attended_platforms()
 
     def packaging_command(self) -> str:

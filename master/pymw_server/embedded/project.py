@@ -297,8 +297,8 @@ class Project:
         with self._reading() as db:
             return app_versions.targets(db, self._layout, releases.CURRENT)
 
-    def attended_platforms(self) -> tuple[str, ...]:
-        """Return the platforms of the app versions that the computers of the last day get."""
+    def attended_platforms(self) -> dict[str, int]:
+        """Count the computers of the last day by the platforms of the app versions that they get."""
         with self._reading() as db:
             return app_versions.attended(db, time.time(), releases.CURRENT)
 

@@ -149,9 +149,9 @@ class StatesOffers:
         """Return the platforms for jobs with or without a graphics card. Cheap, never blocks."""
         return PlatformOffer()
 
-    def attended_platforms(self) -> Collection[str]:
-        """Return the platforms of the app versions that its computers of the last day get."""
-        return ()
+    def attended_platforms(self) -> Mapping[str, int]:
+        """Count its computers of the last day by the platforms of the app versions that they get."""
+        return {}
 
     def packaging_command(self) -> str:
         """Return the command that builds the next app versions on the server; options may follow it."""

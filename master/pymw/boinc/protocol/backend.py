@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from enum import Enum, auto
 from pathlib import Path
@@ -414,7 +414,7 @@ class DescribedBackend(Backend):
         app = CARD_APP if has_card else APP
         return PlatformOffer(served, [name for name in served if platform_app(app, name) in facts.layer_apps])
 
-    def attended_platforms(self) -> Collection[str]:
+    def attended_platforms(self) -> Mapping[str, int]:
         return self._status().confirmed
 
     def demand(self) -> Demand:

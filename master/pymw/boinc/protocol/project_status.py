@@ -40,7 +40,7 @@ class Status:
         note: a fault of the project that harms other applications, in a sentence; "" if there is none.
         idle: how many computers have asked lately, and have no job.
         processors: of all computers that have asked in the last day; 0 if unknown.
-        confirmed: the platforms that a computer of the last day is sure to run; `platforms` has guesses, too.
+        confirmed: how many computers of the last day are sure to run a platform; `platforms` has guesses.
         stopped: why no job can end, not even one that a computer has had, in a sentence; "" if jobs can.
         release: that of the assimilator, which stays old after an upgrade until it is restarted.
         app_releases: as in pymw.json, but with the versions that the owner has added since.
@@ -53,7 +53,7 @@ class Status:
     note: str = ""
     idle: int = 0
     processors: int = 0
-    confirmed: tuple[str, ...] = ()
+    confirmed: Mapping[str, int] = field(default_factory=dict)
     stopped: str = ""
     release: releases.Release = releases.CURRENT
     app_releases: Mapping[str, releases.Release] = field(default_factory=dict)
@@ -120,7 +120,7 @@ def parse(data: bytes) -> Status:
             _line(content["note"]),
             int(content["idle"]),
             int(content["processors"]),
-            tuple(map(_line, content["confirmed"])),
+            {_line(platform): int(count) for platform, count in content["confirmed"].items()},
             _line(content["stopped"]),
             releases.parse(content["release"]),
             parse_app_releases(content["app_releases"]),

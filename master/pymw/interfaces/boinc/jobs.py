@@ -37,6 +37,7 @@ from pymw.interfaces.boinc.blobs import StagedBlobs, StagedFile
 from pymw.interfaces.boinc.platform_limits import PlatformLimits
 from pymw.interfaces.boinc.release_check import ReleaseCheck
 from pymw.interfaces.boinc.staged_files import MOST_IDLE, StagedFiles
+from pymw.interfaces.boinc.wide_computers import WideComputers
 from pymw.interfaces.kept_processes import may_keep_process
 from pymw.interfaces.packing.job import PackedJob, calls_of
 from pymw.interfaces.preparation import Preparation, Uploads
@@ -252,6 +253,7 @@ class JobMaker:
         self._arguments = arguments
         self._refusals = Refusals(backend)
         self._limits = PlatformLimits(backend)
+        self._wide = WideComputers(backend, self.releases)
         self.environments = environments.Environments(
             self._targets,
             backend.packaging_command,
@@ -308,7 +310,8 @@ class JobMaker:
         if options.place and (no_disk := shared_disk.refusal(self._backend, self.demand.target_nresults)):
             return no_disk
         try:
-            self._platforms_of(options)  # a task without layers is refused here, too
+            self._wide.look_again()
+            self._platforms_of(bundle, options)  # a task without layers is refused here, too
             plan = self.environments.plan(bundle, options)
         except environments.NotReadyError as error:
             # Waiting is pointless if the task is refused anyway.
@@ -388,10 +391,12 @@ class JobMaker:
             priority=self._priority(task),
             is_transient=self.is_transient,
             command_line=f"{line} {self._arguments}".strip(),
-            demand=self._for_project(demand, task.options, agreement),
+            demand=self._for_project(demand, bundle, task.options, agreement),
         )
 
-    def _for_project(self, demand: Demand, options: Options, agreement: Agreement) -> Demand:
+    def _for_project(
+        self, demand: Demand, bundle: CodeBundle, options: Options, agreement: Agreement
+    ) -> Demand:
         """Return a task's requirements with all that the project must know of its options."""
         return dataclasses.replace(
             demand,
@@ -402,7 +407,7 @@ class JobMaker:
             runtime=options.runtime,
             gpu=options.gpu,
             gpu_memory=options.gpu_memory or 0,
-            platforms=self._platforms_of(options),
+            platforms=self._platforms_of(bundle, options),
         )
 
     def stage_again(self) -> None:
@@ -453,9 +458,9 @@ class JobMaker:
         attended = set(self._backend.attended_platforms()).intersection(selectable)
         return attended - self.releases.excluded_platforms(options)
 
-    def _platforms_of(self, options: Options) -> tuple[str, ...]:
+    def _platforms_of(self, bundle: CodeBundle, options: Options) -> tuple[str, ...]:
         """Return the only platforms that a job may go to; none if it may go to all. Raises InterfaceError."""
-        allowed = self._allowed_platforms(options)
+        allowed = self._allowed_platforms(self._wide.restricted(bundle, options, self.demand.min_quorum))
         if not allowed or self._backend.is_embedded:  # there a platform gets the job once it is upgraded
             return allowed
         excluded = self.releases.excluded_platforms(options)
@@ -494,6 +499,7 @@ class JobMaker:
     def _targets(self) -> Sequence[Target] | Reason:
         """Return the app versions that the project's computers get for new jobs; or why there are none."""
         self.releases.look_again()
+        self._wide.look_again()
         if too_old := self.releases.obstacle(Options(), ()):
             return too_old
         excluded = self.releases.excluded_platforms(Options())

@@ -5,6 +5,7 @@ from __future__ import annotations
 import functools
 import sqlite3
 import time
+from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -28,8 +29,8 @@ from pymw_server.protocol.code_signing import PrivateKey, PublicKey
 KNOWN_SECONDS = 30 * 86_400.0  # for which a computer counts as one of the project's
 # An earlier version has written no `platforms`. Computers that have left count: more like them may come.
 _PLATFORMS = """
-SELECT DISTINCT CASE platforms WHEN '' THEN platform ELSE platforms END AS names FROM host
-WHERE last_rpc > ?1 OR last_rpc < -max(0, ?1) LIMIT 100"""
+SELECT CASE platforms WHEN '' THEN platform ELSE platforms END AS names, count(*) AS computers FROM host
+WHERE last_rpc > ?1 OR last_rpc < -max(0, ?1) GROUP BY names LIMIT 100"""
 _NEWEST = "SELECT id, version_num FROM app_version WHERE platform = ? ORDER BY version_num DESC LIMIT 1"
 
 
@@ -241,10 +242,14 @@ def computers(db: sqlite3.Connection, now: float, seconds: float = KNOWN_SECONDS
     return [row["names"].split() for row in db.execute(_PLATFORMS, (now - seconds,))]
 
 
-def attended(db: sqlite3.Connection, now: float, release: Release) -> tuple[str, ...]:
-    """Return the platforms of the Pythons that the computers of the last day get for a release's jobs."""
-    chosen = _with_python(all_versions(db), computers(db, now, DAY), release)
-    return tuple(sorted({version.platform for version in chosen}))
+def attended(db: sqlite3.Connection, now: float, release: Release) -> dict[str, int]:
+    """Count the computers of the last day by the platforms of the Pythons that run a release's jobs."""
+    versions = all_versions(db)
+    counts = Counter[str]()
+    for kind in db.execute(_PLATFORMS, (now - DAY,)).fetchall():
+        for version in _with_python(versions, [kind["names"].split()], release):
+            counts[version.platform] += kind["computers"]
+    return dict(sorted(counts.items()))
 
 
 def _with_python(

@@ -252,7 +252,7 @@ class RemoteHandler:
     async def _platforms(self, http: Request) -> Response:
         now = time.time()
         platforms = await self._read(lambda db: app_versions.attended(db, now, _release_of(http)))
-        status = project_status.Status(now, platforms, confirmed=platforms)
+        status = project_status.Status(now, tuple(platforms), confirmed=platforms)
         return Response(status.data(), media_type="application/json", headers=_VARY)
 
     def _facts_text(self, db: sqlite3.Connection, release: releases.Release) -> str:

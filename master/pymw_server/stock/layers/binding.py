@@ -7,6 +7,7 @@ of the old workunit, which is consistent too: a computer that gets it runs the j
 from __future__ import annotations
 
 import time
+from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import islice
 
@@ -72,9 +73,9 @@ class Binding:
         }
         self.platforms = tuple(sorted({name for each in active for name in each.platforms}))
 
-    def confirmed_platforms(self) -> tuple[str, ...]:
-        """Return those of `platforms` that a computer runs even if it is narrower than it seems."""
-        return tuple(sorted({each.platforms[-1] for each in self._active if each.platforms}))
+    def confirmed_platforms(self) -> dict[str, int]:
+        """Count the computers by the platform that they run even if they are narrower than they seem."""
+        return dict(Counter(each.platforms[-1] for each in self._active if each.platforms))
 
     def sweep(self) -> None:
         """Find the next jobs that an earlier assimilator has held."""

@@ -12,6 +12,7 @@ from pymw.programs import code_bundle
 from pymw.tasks.options import Options
 from pymw_packager.private_files import named_data
 from pymw_worker.files import withheld
+from pymw_worker.formats import bundle
 
 SOON = 120  # seconds, on a busy machine
 FILES = "units.json patients.json run_1.npy notes.txt tables/a.csv tables/b.json libs/libm.so.6"
@@ -128,6 +129,20 @@ def test_an_unnamed_file_leaves_only_if_an_option_asks_for_it(lab):
     assert b"PRIVATE" not in public()
     assert b"PRIVATE" in public(modules=["data_lab"])
     assert b"PRIVATE" in public(files=["data_lab/pat*.json"])
+
+
+def test_a_file_stays_if_only_an_import_that_no_task_makes_has_read_it(lab, monkeypatch):
+    Path("data_lab/cohort.py").write_text("from . import HERE\nROWS = (HERE / 'patients.json').read_text()")
+    Path("data_lab/units.py").write_text(
+        "from . import HERE\nUNITS = (HERE / ('x.' + 'DAT'.lower())).read_text()"
+    )
+    Path("data_lab/x.dat").write_text("FOR THE IMPORT")
+    for name in ("data_lab.cohort", "data_lab.units"):
+        module = importlib.import_module(name)
+        monkeypatch.setitem(sys.modules, name, sys.modules.pop(name))  # to be removed after the test
+    code = code_bundle.pickled(lambda: module.UNITS is None).with_modules(["json"])
+    files = bundle.read(publishing.without_unnamed_data(code, Options()).data).modules()
+    assert "data_lab/x.dat" in files and "data_lab/patients.json" not in files
 
 
 @pytest.mark.slow

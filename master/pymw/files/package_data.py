@@ -37,7 +37,7 @@ def unnamed(code: CodeBundle) -> set[str]:
         return set()
     left = named_data.unnamed(names, templates_in(code))
     paths = {name: path.resolve() for name in names if (path := path_beside_modules(name))}
-    needed = set(map(Path, read_by_import.paths.copy()))
+    needed = set(map(Path, read_by_import.paths_of(_importable(code))))
     for name in paths.keys() - left:
         if not named_data.is_code(name):
             needed.update(part.resolve() for part in companions.known(paths[name]))
@@ -82,16 +82,24 @@ def _is_own(name: str) -> bool:
     return top.isidentifier() and not module_origin.is_owned_by(top, Owner.INSTALLED)
 
 
+def _importable(code: CodeBundle) -> dict[str, str]:
+    """Return the paths in a bundle of the modules that a task may import, by their names."""
+    may_import_any = not code.modules or not _IMPORTING_BY_NAME.isdisjoint(code.mentions)
+    paths = {}
+    for path in bundle.read(code.data).modules():
+        module = path.removesuffix(".py").removesuffix("/__init__").replace("/", ".")
+        if path.endswith(".py") and (may_import_any or module in code.modules):
+            paths[module] = path
+    return paths
+
+
 def _sources(code: CodeBundle) -> Iterator[bytes]:
     """Yield the texts of the function, and of the modules that it may import."""
     contents = bundle.read(code.data)
     if code.form == bundle.SOURCE:
         yield bytes(contents.function())
-    may_import_any = not code.modules or not _IMPORTING_BY_NAME.isdisjoint(code.mentions)
-    for path in contents.modules():
-        module = path.removesuffix(".py").removesuffix("/__init__").replace("/", ".")
-        if path.endswith(".py") and (may_import_any or module in code.modules):
-            yield bytes(contents.module(path))
+    for path in _importable(code).values():
+        yield bytes(contents.module(path))
     for reached in code.program.snapshot.reached.codes if code.program else ():
         if reached.module not in code.modules:
             yield _source_of(reached.code)

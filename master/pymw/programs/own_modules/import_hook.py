@@ -122,8 +122,12 @@ def _execute_and_take_snapshot(loader: SourceFileLoader, module: ModuleType) -> 
     except OSError:  # the loader reports the error
         source = None
     if module.__package__:
-        with read_by_import.noting:
+        name = module.__name__  # the module may change it
+        read_by_import.begin(name)
+        try:
             loader.exec_module(module)
+        finally:
+            read_by_import.end(name)
     else:
         loader.exec_module(module)
     if source is not None:

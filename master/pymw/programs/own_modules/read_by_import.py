@@ -14,9 +14,10 @@ import builtins
 import io
 import os
 import sys
+from collections.abc import Iterable
 from typing import Any
 
-paths: set[str] = set()  # without links
+_paths: dict[str, set[str]] = {}  # without links, by the name of the module
 
 
 class _Noting:
@@ -28,8 +29,10 @@ class _Noting:
 
     def __call__(self, *args: Any, **kwargs: Any) -> Any:
         stream = self.original(*args, **kwargs)
-        if noting.depth and isinstance(stream.name, str | bytes | os.PathLike) and stream.readable():
-            paths.add(os.path.realpath(os.fsdecode(stream.name)))
+        if _imports.running and isinstance(stream.name, str | bytes | os.PathLike) and stream.readable():
+            path = os.path.realpath(os.fsdecode(stream.name))
+            for module in _imports.running.copy():  # the outer imports need what the inner one reads
+                _paths.setdefault(module, set()).add(path)
         return stream
 
     def __getattr__(self, name: str) -> Any:
@@ -40,27 +43,34 @@ class _Noting:
 
 
 class _Imports:
-    """The context in which such a module is executed. Imports nest, and several threads may import."""
+    """The imports of such modules that have not ended. Imports nest, and several threads may import."""
 
     def __init__(self) -> None:
-        self.depth = 0
+        self.running: list[str] = []  # the names of their modules
         self._lock = _thread.RLock()
         self._replaced: list[_Noting] = []
 
-    def __enter__(self) -> None:
+    def begin(self, name: str) -> None:
+        """Note that a module is about to be executed."""
         with self._lock:
-            self.depth += 1
-            if self.depth == 1:
+            self.running.append(name)
+            if len(self.running) == 1:
                 self._replaced = [_Noting(module, "open") for module in (builtins, io) if _is_plain(module)]
                 for ours in self._replaced:
                     setattr(ours.module, ours.name, ours)
 
-    def __exit__(self, *error: object) -> None:
+    def end(self, name: str) -> None:
+        """Note that a module has been executed, or has raised."""
         with self._lock:
-            self.depth -= 1
-            for ours in () if self.depth else self._replaced:
+            self.running.remove(name)
+            for ours in () if self.running else self._replaced:
                 if getattr(ours.module, ours.name) is ours:
                     setattr(ours.module, ours.name, ours.original)
+
+
+def paths_of(modules: Iterable[str]) -> set[str]:
+    """Return the files that the imports of these modules have opened."""
+    return set().union(*(_paths.get(name, ()) for name in modules))
 
 
 def _is_plain(module: Any) -> bool:
@@ -68,4 +78,5 @@ def _is_plain(module: Any) -> bool:
     return module.open is sys.modules["_io"].open
 
 
-noting = _Imports()
+_imports = _Imports()
+begin, end = _imports.begin, _imports.end

@@ -3,6 +3,7 @@
 import importlib
 import random
 import sys
+from importlib import resources
 from pathlib import Path
 
 import pymw
@@ -163,3 +164,15 @@ def test_a_task_that_looks_for_an_unnamed_file_fails_and_names_the_option(lab):
         assert master.options(files=True).submit(read, "data_lab/patients.json").result(SOON)[0] == "PRIVATE"
     with pymw.Master(1) as master:
         assert master.starmap(lab.look, calls) == values
+
+
+@pytest.mark.slow
+def test_the_name_of_a_package_does_not_send_its_directory(lab):
+    def read(name):
+        folder = resources.files("data_lab")
+        return (folder / name[::-1]).read_text(), (folder / "run_1.json").read_text()
+
+    with pymw.Master("generic", max_workers=1, files=True) as master:
+        assert master.submit(read, "nosj.stinu").result(SOON) == ("2", "3")
+        with pytest.raises(RuntimeError, match=r"looks for data_lab/patients\.json"):
+            master.submit(read, "nosj.stneitap").result(SOON)

@@ -445,6 +445,8 @@ class NamedFiles:
         settings = [path for name, path in sent.items() if name in files.settings]
         reading = _Reading(stamps, modules=named_modules.find((), settings), sent=sent)
         if is_sent:
+            packages = {named.path.name for named in files.named_by.values() if named.is_package}
+            reading.modules |= named_modules.find(packages, mentions=set(named_modules.IMPORTERS))
             small, reading.large = data_files.by_size(sent)
             if small and not only_key:
                 parcel = Parcel(small, self._parcel_memory)

@@ -22,6 +22,7 @@ import fnmatch
 import os
 import re
 import stat
+import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from pathlib import Path, PurePosixPath
 from typing import NamedTuple
@@ -55,6 +56,7 @@ class NamedPath(NamedTuple):
         is_guess: Whether the task may not need it.
         is_part: Whether it comes as a known part of another file.
         warning: The message for the user if it is sent.
+        is_package: Whether the code may mean the package of this name, and not its whole folder.
     """
 
     name: str
@@ -65,6 +67,7 @@ class NamedPath(NamedTuple):
     is_guess: bool = False
     is_part: bool = False
     warning: str = ""
+    is_package: bool = False
 
     def guessed(self, reason: str) -> NamedPath:
         """Return the same path as a guess."""
@@ -150,6 +153,8 @@ class Search:
 
     def _spelled_as(self, wanted: Wanted) -> list[NamedPath]:
         if named := self._existing(wanted.path):
+            if named.is_folder and _may_name_package(wanted.path, named.path):
+                return [named.guessed("the code has the name of this package")._replace(is_package=True)]
             return [named.guessed(wanted.guess) if wanted.guess else named]
         if re.search(f"[*?[{ANY}{DIGITS}]", wanted.path):
             matches = list(self._matching(wanted.path.replace(os.sep, "/")))
@@ -397,6 +402,14 @@ def endings_among(strings: Iterable[str]) -> set[str]:
 def is_literal_pattern(path: str) -> bool:
     """Return whether a path has wildcards that the program has written, and no unknown parts."""
     return bool(re.search(r"[*?[]", path)) and ANY not in path and DIGITS not in path
+
+
+def _may_name_package(string: str, folder: Path) -> bool:
+    """Return whether a folder's name may be meant as a package's, as in `resources.files("lab")`."""
+    if not string.isidentifier():
+        return False
+    is_imported = str(folder) in getattr(sys.modules.get(string), "__path__", ())  # it needs no __init__.py
+    return is_imported or (folder / "__init__.py").is_file()
 
 
 def _doubt(named: NamedPath) -> tuple[bool, bool]:

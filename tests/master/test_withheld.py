@@ -301,3 +301,18 @@ def test_unused_labels_stay_for_own_cores_and_for_code_that_names_them() -> None
     index = pandas.MultiIndex.from_product([["a", "b"], [1, 2]])[2:]
     for data in (as_sent(index, lambda index: index.codes), as_sent(index, len, Workers(True, False))):
         assert pickle.loads(data)[0][0].levshape == (2, 2)
+
+
+def test_new_levels_replace_the_same_labels_in_a_slice() -> None:
+    def rename(index: pandas.MultiIndex) -> list[object]:
+        return list(index.set_levels(["A", "B"], level=0))
+
+    index = pandas.MultiIndex.from_product([["a", "b"], [1, 2]])[2:]
+    assert rename(pickle.loads(as_sent(index, rename))[0][0]) == rename(index)
+
+
+@pytest.mark.parametrize("labels", [[b"a", b"b", b"private"], ["a", 2, "private"]])
+def test_unused_labels_stay_here_if_they_are_bytes_or_of_several_types(labels: list[object]) -> None:
+    index = pandas.MultiIndex.from_arrays([labels, range(3)])[:2]
+    data = as_sent(index)
+    assert b"private" not in data and pickle.loads(data)[0][0].equals(index)

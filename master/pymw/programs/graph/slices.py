@@ -19,8 +19,8 @@ from typing import Any
 
 from pymw.programs.pickles.references import References
 
-# The attributes of a MultiIndex that show its unused labels. Code that names one gets them.
-_OF_LEVELS = ("levels", "levshape", "codes")
+# The attributes of a MultiIndex that show or count its unused labels. Code that names one gets them.
+_OF_LEVELS = ("levels", "levshape", "codes", "set_levels", "set_codes")
 _ARROW_VIEWS = {"string_view": "large_string", "binary_view": "large_binary"}
 
 
@@ -83,16 +83,19 @@ def _trimmed_level(level: Any, codes: Any) -> tuple[Any, Any]:
     # `unstack` orders its rows differently if a level has any unused label, so one is made up.
     try:
         padded = used.insert(len(used), _label_after(used))
-    except (TypeError, ValueError, OverflowError):  # such as categories, or labels of several types
+    except (TypeError, ValueError, OverflowError):  # such as categories
         return level, codes
     is_valid = padded.dtype == level.dtype and padded.is_unique
     return (padded, new_codes[codes]) if is_valid else (level, codes)
 
 
 def _label_after(labels: Any) -> Any:
-    last = labels.max()
+    texts = [label for label in labels if isinstance(label, str)] if labels.dtype == object else []
+    last = max(texts) if texts else labels.max()  # strings among numbers have no common order with them
     if isinstance(last, str):
         return last + "~"
+    if isinstance(last, bytes):
+        return last + b"~"
     if isinstance(last, date | timedelta):
         return last + (getattr(labels, "freq", None) or timedelta(days=1))
     return last + 1

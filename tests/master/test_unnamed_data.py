@@ -1,6 +1,7 @@
 """Of an own package's data files, volunteers get only those that are named or asked for."""
 
 import importlib
+import os
 import random
 import sys
 from importlib import resources
@@ -8,12 +9,15 @@ from pathlib import Path
 
 import pymw
 import pytest
-from pymw.files import publishing
+from pymw.errors import LoadError
+from pymw.files import module_listings, publishing
 from pymw.programs import code_bundle
 from pymw.tasks.options import Options
 from pymw_packager.private_files import named_data
 from pymw_worker.files import withheld
 from pymw_worker.formats import bundle
+
+from tests.master.programs import write
 
 SOON = 120  # seconds, on a busy machine
 FILES = "units.json patients.json run_1.npy notes.txt tables/a.csv tables/b.json libs/libm.so.6"
@@ -176,3 +180,49 @@ def test_the_name_of_a_package_does_not_send_its_directory(lab):
         assert master.submit(read, "nosj.stinu").result(SOON) == ("2", "3")
         with pytest.raises(RuntimeError, match=r"looks for data_lab/patients\.json"):
             master.submit(read, "nosj.stneitap").result(SOON)
+
+
+@pytest.mark.parametrize(
+    ("source", "is_harmless"),
+    [
+        ("[f[:-3] for f in sorted(os.listdir(HERE)) if f[0] != '_' and f.endswith('.py')]", True),
+        ("for path in HERE.iterdir():\n if path.suffix == '.py': load(path)", True),
+        (
+            "for e in scandir(HERE):\n if e.name[0] == '_' or not e.name.endswith('.py'): continue\n f(e)",
+            True,
+        ),
+        ("[f for f in os.listdir(HERE) if not f.endswith('.py')]", False),
+        ("[f for f in os.listdir(HERE) if f.endswith('.py') or f.endswith('.json')]", False),
+        ("[f for f in os.listdir(HERE) if other.endswith('.py')]", False),
+        ("for f in os.listdir(HERE):\n if f.endswith('.py'): load(f)\n else: read(f)", False),
+        ("for f in os.listdir(HERE):\n if f.endswith('.py'): load(f)\n count += 1", False),
+        ("for f in os.listdir(HERE):\n if f.endswith('.py'): continue\n read(f)", False),
+        ("[f for f in os.listdir(HERE) if f.endswith('.py')], len(os.listdir(HERE))", False),
+    ],
+)
+def test_the_listings_that_data_files_cannot_change(source, is_harmless):
+    assert module_listings.finds_only_modules([source.encode()]) == is_harmless
+
+
+PLUGINS = """
+import importlib, os
+HERE = os.path.dirname(__file__)
+NAMES = [name[:-3] for name in os.listdir(HERE) if name.endswith(".py") and name[0] != "_"]
+def sizes():
+    return [importlib.import_module(f"{__name__}.{name}").SIZE for name in NAMES]
+"""
+
+
+@pytest.mark.slow
+def test_a_package_may_list_its_directory_to_find_its_modules(tmp_path, monkeypatch):
+    texts = {"__init__.py": PLUGINS, "cell.py": "SIZE = 3", "README.md": "PRIVATE"}
+    write(tmp_path, {f"plugin_lab/{name}": text for name, text in texts.items()})
+    monkeypatch.syspath_prepend(tmp_path)
+    plugins = importlib.import_module("plugin_lab")
+    try:
+        with pymw.Master("generic", max_workers=1) as master:
+            assert master.submit(plugins.sizes).result(SOON) == [3]
+            with pytest.raises(LoadError, match="looks for plugin_lab,"):
+                master.submit(lambda: len(os.listdir(plugins.HERE))).result(SOON)  # noqa: PTH208
+    finally:
+        del sys.modules["plugin_lab"]

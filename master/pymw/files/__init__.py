@@ -38,6 +38,7 @@ public_list.py    rule 2: the file with the whole list
 guesses.py        rule 2: the question at a terminal or in a notebook
 answers.py        waits for the answer
 package_data.py   the data files of own packages that no code names
+module_listings.py the code that lists such a package only to find its modules
 originals.py      notices changes of the files that tasks read in place
 parcels.py        how the files of a call travel
 data_files.py     how those of a function do; programs/ builds on it

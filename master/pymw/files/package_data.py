@@ -19,8 +19,9 @@ from pathlib import Path, PurePosixPath
 from pymw_packager.private_files import named_data
 from pymw_worker.formats import bundle, container
 
-from pymw.files import companions, strings
+from pymw.files import companions, module_listings, strings
 from pymw.programs.code_bundle import ASKED_DATA, CodeBundle
+from pymw.programs.graph.names import names_of
 from pymw.programs.own_modules import module_origin, named_modules, read_by_import
 from pymw.programs.own_modules.module_origin import Owner
 from pymw.tasks.options import Options
@@ -62,6 +63,17 @@ def templates_in(code: CodeBundle) -> frozenset[str]:
     values = set(strings.in_values(strings.values_of(code), with_code=False))
     without_source = [each.code for each in code.program.snapshot.reached.codes if not _source_of(each.code)]
     return templates | values | set(strings.in_values(without_source))
+
+
+def lists_only_modules(code: CodeBundle) -> bool:
+    """Return whether the code that a task can run lists directories, but only to find modules."""
+    if code.program is None and code.form != bundle.SOURCE:  # `pymw retry` has only a pickle
+        return False
+    for reached in code.program.snapshot.reached.codes if code.program else ():
+        may_list = not module_listings.LISTING.isdisjoint(names_of(reached.code).all)
+        if may_list and reached.module not in code.modules and not _source_of(reached.code):
+            return False
+    return module_listings.finds_only_modules(_sources(code))
 
 
 def path_beside_modules(name: str) -> Path | None:

@@ -75,7 +75,10 @@ def without_unnamed_data(code: CodeBundle, options: Options) -> CodeBundle:
     removed = {bundle.MODULES + name for name in names}
     members = {member: box.read(member) for member in box.members if member not in removed}
     if not options.shared_disk:  # there, tasks find the originals beside their modules
-        listing = withheld.pack(withheld.PACKAGE_DATA, names, package_data.templates_in(code))
+        templates = package_data.templates_in(code)
+        listing = withheld.pack(
+            withheld.PACKAGE_DATA, names, templates, package_data.lists_only_modules(code)
+        )
         members[f"{bundle.FILES}{withheld.FOLDER}/{hashing.sha256(listing)[:16]}"] = listing
     data = bytes(container.pack(bundle.KIND, box.facts, members))
     return replace(code, data=data, digest=bundle.read(data).digest)

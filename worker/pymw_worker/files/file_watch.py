@@ -214,7 +214,8 @@ class Watch(object):
             return  # pkgutil wants only modules, and `glob` has checked the pattern
         if use in (_ASK, _LIST) and not self._is_from_program():
             kinds.remove(withheld.GUESSES)  # libraries test for a file before they overwrite it
-        self._withheld.check_name(name, kinds)
+        is_own_listing = use == _LIST and self._is_from_program() and not _is_from_glob()
+        self._withheld.check_name(name, kinds, is_own_listing)
 
     def _note_use(self, use, function, name, mode, is_found):
         """Note a use of a file that is the task's own doing."""

@@ -8,6 +8,7 @@ hashes. Its first word is its kind, and the others are hashes of:
     lab/data/a.json                     each file, and each folder above it
     lab/data/*.json, lab/**.json        its suffix in its folder, and in all folders above
     run_*.json, after a slash           each pattern of the code that matches none of the files
+    //modules                           if the code lists directories only to find modules
 """
 
 import fnmatch
@@ -31,15 +32,18 @@ _MESSAGES = {
         "If workers may read it, send it with files=[True, '%(name)s']"
     ),
 }
+_ONLY_MODULES = "//modules"
 _WILDCARD = re.compile(r"[*?[]")
 _SUFFIX = re.compile(r"\.[A-Za-z0-9]+\Z")
 
 refusals = []  # their messages: the task may have caught the exceptions
 
 
-def pack(kind, names, strings):
+def pack(kind, names, strings, lists_only_modules=False):
     """Return the bytes of a list, given the names of the files and the strings of the task's code."""
     entries = set()
+    if lists_only_modules:
+        entries.add(_ONLY_MODULES)
     for name in names:
         suffix = _suffix_of(name)
         folder = posixpath.dirname(name) or "."
@@ -81,9 +85,14 @@ class Lists(object):
         """Return whether the task has no list."""
         return not self._read()
 
-    def check_name(self, name, kinds):
-        """Raise RuntimeError if a list of these kinds has a file that is missing, or a listed folder."""
+    def check_name(self, name, kinds, is_own_listing=False):
+        """Raise RuntimeError if a list of these kinds has a file that is missing, or a listed folder.
+
+        `is_own_listing` says that the program's own code lists that folder, and not a library.
+        """
         for kind, hashes in self._read():
+            if is_own_listing and _hash(_ONLY_MODULES) in hashes:
+                continue
             if kind in kinds and _hash(name) in hashes and (name != "." or kind == GUESSES):
                 _refuse(kind, name)
 

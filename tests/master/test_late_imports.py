@@ -48,8 +48,11 @@ def beside_pymw():
 def by_name(name):
     return importlib.import_module(name).steps()
 def secret():
-    import keyed
-    return keyed.KEY
+    try:
+        import keyed
+        return keyed.KEY
+    except RuntimeError as error:
+        return "refused" * ("looks like a secret" in str(error))
 is_local = sys.argv[1] == "multicore"
 tasks = [plain, copied, twice, unnamed, relative, loaded.steps, *[beside_pymw] * is_local]
 with pymw.Master(sys.argv[1], max_workers=1) as master:
@@ -64,7 +67,7 @@ with pymw.Master(sys.argv[1], max_workers=1) as master:
         warnings.simplefilter("always")
         key = master.submit(secret).result(60)
     said = ["config.API_KEY looks like a secret" in str(warning.message) for warning in caught]
-    assert (key, said) == ((config.API_KEY, []) if is_local else (None, [True]))
+    assert (key, said) == ((config.API_KEY, []) if is_local else ("refused", [True]))
 assert "model" not in sys.modules
 """
 

@@ -316,3 +316,35 @@ def test_unused_labels_stay_here_if_they_are_bytes_or_of_several_types(labels: l
     index = pandas.MultiIndex.from_arrays([labels, range(3)])[:2]
     data = as_sent(index)
     assert b"private" not in data and pickle.loads(data)[0][0].equals(index)
+
+
+@pytest.mark.slow
+def test_a_named_secret_raises_where_the_import_would_give_another_value(tmp_path: Path) -> None:
+    keys = """
+import os, sys
+if "pymw" not in sys.modules:  # like a volunteer, and unlike other tasks of generic
+    del os.environ["LAB_HOME_KEY"]
+HOME_KEY, SHARED_KEY = os.environ.get("LAB_HOME_KEY"), os.environ.get("LAB_SHARED_KEY")
+PAD_TOKEN, TOKENS = "<pad>", list("ACGT")
+"""
+    program = """
+import os, pymw
+os.environ.update(LAB_HOME_KEY=os.urandom(8).hex(), LAB_SHARED_KEY=os.urandom(8).hex())
+import keys
+keys.PAD_TOKEN = "[PAD]"
+def attempt(way):
+    try:
+        return way()
+    except RuntimeError as error:
+        return "looks like a secret" in str(error)
+def read():
+    ways = lambda: keys.HOME_KEY, lambda: keys.PAD_TOKEN, lambda: keys.SHARED_KEY, lambda: keys.TOKENS
+    return list(map(attempt, ways))
+with pymw.Master("generic", max_workers=1) as master:
+    values = master.submit(read).result()
+    assert values == [True, True, keys.SHARED_KEY, keys.TOKENS], values
+with pymw.Master(1) as master:
+    assert master.submit(read).result() == read()
+"""
+    write(tmp_path, {"keys.py": keys})
+    run(tmp_path, program)

@@ -154,8 +154,8 @@ class State(object):
 
     def _withhold(self):
         """Let the task fail if it reads a variable that was not sent, which the import has made, too."""
-        for variable, message, special_methods, lineage in self._refusals:
-            module_name, path, name = variable
+        for refusal in self._refusals:
+            module_name, path, name = refusal[0]
             try:
                 if path:
                     owner = self._find_owner(module_name, path)
@@ -163,7 +163,7 @@ class State(object):
                     owner = sys.modules[module_name]
             except (LookupError, AttributeError):  # this computer's import has failed, or has not made it
                 continue
-            withheld.withhold(owner, name, message, special_methods, lineage)
+            withheld.withhold(owner, name, *refusal[1:])
 
     def _forget_late_imports(self, names):
         """Let the task import those modules again that an earlier one has imported in another state."""

@@ -11,6 +11,7 @@ names it. pymw/programs/graph/withheld.py chooses the variables.
 """
 
 import dis
+import os
 import sys
 import types
 import warnings
@@ -33,11 +34,14 @@ def outer(%(cells)s):
 _undo = []  # (function, arguments) of the calls that put back what `withhold` has replaced
 
 
-def withhold(owner, name, message, special_methods, lineage):
+def withhold(owner, name, message, special_methods, lineage, environment=()):
     """Make each use of a variable raise RuntimeError, until `release` is called.
 
-    The owner is a module, class, function or dictionary. See unsent.stand_in for the last three arguments.
+    The owner is a module, class, function or dictionary. See unsent.stand_in for the next three arguments.
+    `environment` has the names of the environment variables from which the program's import took the value.
     """
+    if [each for each in environment if each in os.environ]:
+        return  # this computer's owner has provided it, or a file that the user has listed
     if name == CODE:
         _refuse_calls(owner, message)
         return

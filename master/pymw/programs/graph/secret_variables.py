@@ -13,6 +13,8 @@ from __future__ import annotations
 
 import os
 
+from pymw_packager import process_environment
+
 from pymw.programs import notices
 from pymw.programs.graph.variables import PickledValue, Variable
 from pymw.programs.own_modules import imported
@@ -40,6 +42,14 @@ def find(values: dict[Variable, PickledValue], required: set[Variable]) -> set[V
         if any(secret in pickled.data for secret in searched):
             withheld.add(variable)
     return withheld
+
+
+def environment_variables_in(variable: Variable, pickled: PickledValue) -> list[str]:
+    """Return the names of the environment variables whose secrets a variable holds."""
+    environment = process_environment.copy()
+    own = notices.secrets_in(variable.name, pickled.value, pickled.objects.values())
+    held = {secret for secret in notices.recognizable(own) if secret in pickled.data}
+    return sorted(name for name, value in environment.items() if os.fsencode(value) in held)
 
 
 def _is_literal_in(sources: list[bytes], text: str | bytes) -> bool:

@@ -21,7 +21,7 @@ from typing import Any
 
 from pymw_worker.task_process.withheld import CODE
 
-from pymw.programs.graph import by_name, stand_ins
+from pymw.programs.graph import by_name, secret_variables, stand_ins
 from pymw.programs.graph.definitions import is_definition, is_pickled_by_name, module_of_globals
 from pymw.programs.graph.instructions import Lookup
 from pymw.programs.graph.names import names_of
@@ -39,7 +39,7 @@ _MAX_DEPTH = 4  # of functions and tuples inside each other
 _CALLS = ("register()", "cache_clear()")
 
 # The variable, and the last arguments of the worker's `withhold`.
-Refusal = tuple[tuple[Any, ...], str, list[str], list[tuple[str, str]]]
+Refusal = tuple[tuple[Any, ...], str, list[str], list[tuple[str, str]], list[str]]
 
 
 def find(values: Mapping[Variable, PickledValue], named: Snapshot) -> set[Variable]:
@@ -133,7 +133,9 @@ def refusals(
         snapshot: The snapshot that has their values.
         named: The snapshot of all that the task's code names.
     """
-    messages = {each: _message_for_secret(each) if each in secrets else _message(each) for each in unnamed}
+    stale = _stale_secrets(secrets - unnamed, snapshot)
+    messages = {each: _message(each) for each in unnamed}
+    messages |= {each: _message_for_secret(each) for each in (*(secrets & unnamed), *stale)}
     result: list[Refusal] = []
     needs: dict[Variable, str] = {}  # by the code of a function: why it cannot run
     types: dict[int, tuple[list[str], list[tuple[str, str]]]] = {}  # by id; a pickle then has each only once
@@ -146,13 +148,31 @@ def refusals(
             kind = type(snapshot.variables.pickled[variable].value)
             if id(kind) not in types:
                 types[id(kind)] = stand_ins.special_methods(kind), stand_ins.lineage(kind)
-            result.append((tuple(variable), messages[variable], *types[id(kind)]))
+            result.append((tuple(variable), messages[variable], *types[id(kind)], stale.get(variable, [])))
     for variable, function in snapshot.definitions.functions.items():
         if variable not in named.definitions.functions and not is_by_value(variable.module):
             read = (Variable(module_of_globals(function) or "", (), name) for name in _globals_of(function))
-            if needed := next(filter(messages.__contains__, read), None):
+            if needed := next(filter(unnamed.__contains__, read), None):
                 needs[variable] = messages[needed]
-    return result + [(tuple(variable), needs[variable], [], []) for variable in sorted(needs, key=repr)]
+    return result + [(tuple(variable), needs[variable], [], [], []) for variable in sorted(needs, key=repr)]
+
+
+def _stale_secrets(secrets: set[Variable], snapshot: Snapshot) -> dict[Variable, list[str]]:
+    """Return the secrets that an import gives another value, unless it finds these environment variables.
+
+    Others are often no secrets, as `TOKENS = list("ACGT")`, and a worker's import makes them again.
+    """
+    stale: dict[Variable, list[str]] = {}
+    for variable in secrets:
+        if _function_with(variable):  # a call may give its own value in the place of a default
+            continue
+        if variable in snapshot.variables.reassigned:
+            stale[variable] = []
+        elif names := secret_variables.environment_variables_in(
+            variable, snapshot.variables.pickled[variable]
+        ):
+            stale[variable] = names
+    return stale
 
 
 def _globals_of(function: FunctionType) -> list[str]:

@@ -69,3 +69,36 @@ def test_unpickling_has_the_program_s_precision_but_not_its_traps(tmp_path, inte
     write(tmp_path, {"probes.py": PROBES})
     found = run_program(tmp_path, PROGRAM, "program.py", interface)
     assert found == [(50, 50), (50, 50), (40, 40), (40, 40), (True, "raise", "error")]
+
+
+LIBRARY = """
+import decimal, os
+THIRD, MODE = decimal.Decimal(1) / 3, os.environ.get("LAB_MODE")
+class Unit: pass
+"""
+IMPORTS = """
+import os, pickle, sys
+os.environ["LAB_MODE"] = "fine"
+from decimal import Decimal, getcontext
+import pymw, of_variable
+from of_argument import Unit
+getcontext().prec = 6
+import later
+
+def digits(unit):
+    libraries = of_variable, sys.modules[type(unit).__module__], later
+    return [(len(str(each.THIRD)) - 2, each.MODE) for each in libraries], str(Decimal(1) / 3)
+
+with pymw.Master(1) as master, open("result", "wb") as file:
+    pickle.dump([digits(Unit()), master.submit(digits, Unit()).result()], file)
+"""
+
+
+def test_a_library_is_imported_without_the_settings_that_came_after_it(tmp_path, monkeypatch):
+    names = ("of_variable", "of_argument", "later")
+    write(tmp_path, {f"lib/{name}.py": LIBRARY for name in names})
+    record = "".join(f"{name}.py,,\n" for name in names)  # so they count as installed
+    write(tmp_path / "lib/lab-1.dist-info", {"RECORD": record, "METADATA": "Name: lab\nVersion: 1\n"})
+    monkeypatch.setenv("PYTHONPATH", str(tmp_path / "lib"), prepend=":")
+    in_program, in_task = run_program(tmp_path, IMPORTS, "program.py")
+    assert in_task == in_program == ([(28, "fine"), (28, "fine"), (6, "fine")], "0.333333")

@@ -135,7 +135,7 @@ class Loader(object):
     def _import(self, find, *names):
         """Return find(*names), or a stand-in if that raises something."""
         try:
-            return find(*names)
+            return library_settings.importing(names[0], find, *names)
         except MemoryError:
             raise
         except Exception:

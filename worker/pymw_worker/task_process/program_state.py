@@ -89,6 +89,7 @@ class State(object):
         late: The names of the program's modules that only tasks import, and that may copy its values then.
         early_settings: The second argument of library_settings.Settings.
         refusals: For each variable that the program withholds: it, and the last arguments of `withhold`.
+        later_packages: The third argument of library_settings.Settings.
     """
 
     def __init__(
@@ -105,13 +106,14 @@ class State(object):
         late=(),
         early_settings=(),
         refusals=(),
+        later_packages=(),
     ):
         self.folder = folder
         self.__name__, self.__module__ = names
         self.homes = dict([(name, function.__globals__) for name, function in homes.items()])
         self.named = named
         self.context = {}  # the program's values of context variables
-        self.settings = library_settings.Settings(settings, early_settings)
+        self.settings = library_settings.Settings(settings, early_settings, later_packages)
         self.checks = call_checks.FunctionChecks()  # call_checks.with_checks may replace them
         self.changes = None  # task_changes.with_plan sets it, if calls can change any variable
         self.pool = None  # pool_state.with_pool sets it, if this process stands for one of a pool
@@ -568,7 +570,10 @@ class _Unpickler(pickle.Unpickler):
             self._has_code = True
         if (module, name) == (__name__, "module_of"):
             return lambda name: self._guarded(name, module_of, name)
-        return self._guarded(module + "." + name, pickle.Unpickler.find_class, self, module, name)
+        return self._guarded(module + "." + name, self._import_class, module, name)
+
+    def _import_class(self, module, name):
+        return library_settings.importing(module, pickle.Unpickler.find_class, self, module, name)
 
     def _guarded(self, name, find, *arguments):
         try:
@@ -601,7 +606,7 @@ def module_of(name):
     """Return a module."""
     state = entered()
     if state is None or name not in state.homes or name == "__main__":
-        return _module(name)
+        return library_settings.importing(name, _module, name)
     return _View(name, state.homes[name])
 
 

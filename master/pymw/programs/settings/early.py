@@ -24,10 +24,11 @@ _OF_ERRORS = ("logging", "warnings", "special", "seterr", "seterrcall", "trap_co
 
 
 class SettingPickles(NamedTuple):
-    """The arguments of library_settings.Settings: pairs of a module's name and the pickle of its settings."""
+    """The arguments of library_settings.Settings. Each pair has a module's name and its settings' pickle."""
 
     all: list[tuple[str, bytes]]
     early: list[tuple[str, bytes]]
+    later_packages: list[str]
 
 
 def part_of(place: Place, value: Any) -> Any:

@@ -27,7 +27,15 @@ from pymw.programs.notices import Workers
 from pymw.programs.own_modules.module_origin import top_of
 from pymw.programs.own_modules.source_imports import Import
 from pymw.programs.pickles import pickling
-from pymw.programs.settings import early, forked, in_libraries, statements, values, whole_process
+from pymw.programs.settings import (
+    early,
+    forked,
+    import_order,
+    in_libraries,
+    statements,
+    values,
+    whole_process,
+)
 from pymw.programs.settings.statements import Repeated
 from pymw.programs.settings.values import Settings
 
@@ -68,7 +76,9 @@ class PackedSettings:
         self._may_set = _may_make_settings(snapshot)
         self._imported = _imported_by_task(settings, snapshot)
         entries = self._entries()
-        self.pickles = early.SettingPickles(self._pickle_by_module(entries), self._pickle_early(entries))
+        early_pickles = self._pickle_early(entries)
+        later_packages = import_order.later_packages(dict(early_pickles))
+        self.pickles = early.SettingPickles(self._pickle_by_module(entries), early_pickles, later_packages)
         unrepeated = _check_unrepeated(workers, snapshot)
         self.failure_note = _note_on(unrepeated) if unrepeated and not workers.is_program else ""
         _warn_of_whole_process(workers, snapshot, self._imported)

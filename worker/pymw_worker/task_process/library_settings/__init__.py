@@ -24,5 +24,6 @@ from pymw_worker.task_process.library_settings import in_force
 
 Settings = in_force.LibrarySettings
 leave = in_force.process.leave
+importing = in_force.process.importing
 keep_changes = in_force.process.keep_changes
 holds_filters = in_force.process.holds_filters

@@ -8,7 +8,8 @@ So the settings are checked before each call. A task that does not use a library
 nor its settings, so these are written only when the library is imported.
 
 Unpickling computes, too: without `jax_enable_x64`, jax cuts an array to 32 bits. So the *early* settings are
-written before any variable or argument is loaded. The master chooses them.
+written before any variable or argument is loaded. The master chooses them. But a module that a pickle names
+is imported without them, as in a program that has its imports at the top.
 """
 
 import pickle
@@ -21,6 +22,8 @@ from pymw_worker.task_process.library_settings.kinds import MISSING, same
 from pymw_worker.task_process.library_settings.place import Place
 from pymw_worker.task_process.library_settings.standard_library import Locale
 from pymw_worker.task_process.library_settings.watch import SettingWatch
+
+OF_PROCESS = ("os", "sys")  # their settings, the environment and the command line, hold for every import
 
 
 class _Setting(object):
@@ -42,9 +45,11 @@ class LibrarySettings(object):
 
     Args:
         early: The same for the early ones among them.
+        later_packages: Those that the program may have imported after it has made them.
     """
 
-    def __init__(self, packed, early=()):
+    def __init__(self, packed, early=(), later_packages=()):
+        self._later_packages = later_packages
         self.packed = dict(packed)
         self._early = dict(early)
         self._unpickled = {}  # lists of _Setting, by module and whether they are early
@@ -56,6 +61,12 @@ class LibrarySettings(object):
     def put_all(self):
         """Put these settings in force for a call."""
         process.enter(self)
+
+    def came_after(self, module):
+        """Return whether the program has made early settings after it has imported a module."""
+        if module.partition(".")[0] in self._later_packages:
+            return False
+        return bool([name for name in self._early if name not in OF_PROCESS])
 
     def of_module(self, module, are_early):
         """Return the early settings of a module that is loaded, or else all of them."""
@@ -107,6 +118,22 @@ class _Process(object):
             return
         self._has_all = True
         self._write_loaded(settings, False)
+
+    def importing(self, module, find, *arguments):
+        """Return find(*arguments), which may import a module, without the settings that came after that."""
+        settings, had_all = self.settings, self._has_all
+        if settings is None or module in sys.modules or not settings.came_after(module):
+            return find(*arguments)
+        self.leave()
+        try:
+            for name in OF_PROCESS:
+                self._write_module(settings, name, True)
+            return find(*arguments)
+        finally:
+            if had_all:
+                self.enter(settings)
+            else:
+                self.prepare_loading(settings)
 
     def _change_to(self, settings):
         """Replace another function's settings by the early ones of these."""

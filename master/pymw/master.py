@@ -116,7 +116,7 @@ class Master(concurrent.futures.Executor):
         self._run = run
         self._files_to = None if files_to is None else user_path(files_to)
         self._options = Options().changed(**options)
-        checks.warn_of_small_sizes(options)
+        checks.new_sizes(options)
         self._interface = registry.interface(
             interface, *arguments, project=project, max_workers=max_workers, cores=self._options.cores
         )
@@ -172,7 +172,7 @@ class Master(concurrent.futures.Executor):
         other = object.__new__(type(self))
         other.__dict__.update(self.__dict__)
         other._options = self._options.changed(**changes)
-        checks.warn_of_small_sizes(changes)
+        checks.new_sizes(changes)
         return other
 
     def submit(self, fn: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> Future[T]:

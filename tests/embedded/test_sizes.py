@@ -34,11 +34,11 @@ def ask(project: Project, client: FakeVolunteer) -> Reply:
     return client.ask()
 
 
-def test_a_small_default_size_gets_a_warning(project: Project) -> None:
+def test_a_small_default_size_is_refused(project: Project) -> None:
     interface = BOINCInterface(project.folder)
     with pymw.Master(interface):
         interface.set_boinc_args(max_nbytes=65536)  # the original PyMW's name has its unit
-        with pytest.warns(UserWarning, match='memory="4000MB"'):
+        with pytest.raises(ValueError, match='memory="4000MB"'):
             interface.set_boinc_args(memory=4000)
 
 

@@ -1,4 +1,4 @@
-"""A size has a unit, or is in bytes; one that is probably meant in MB or GB gets a warning."""
+"""A size has a unit, or is in bytes; one that is probably meant in MB or GB is refused, or gets a warning."""
 
 import re
 from concurrent.futures import ThreadPoolExecutor
@@ -29,7 +29,17 @@ def test_another_string_is_refused(typed):
         pymw.Options(memory=typed)
 
 
-@pytest.mark.parametrize(("name", "size"), [("memory", 4000), ("disk", 10), ("max_result", 999_999.0)])
+@pytest.mark.parametrize(("name", "size"), [("memory", 4000), ("disk", 10.0), ("memory", "999kB")])
+def test_a_small_memory_or_disk_is_refused_unless_it_is_stored(name, size):
+    with ThreadPoolExecutor(1) as threads:
+        with pytest.raises(ValueError, match="must be 1 MB or more"):
+            pymw.Master(threads, **{name: size})
+        with pymw.Master(threads, **{name: "1MB"}) as master, pytest.raises(ValueError, match="1 MB or more"):
+            master.options(**{name: size})
+    assert getattr(pymw.Options.from_kept({name: 4000}).changed(fresh=True), name) == 4000
+
+
+@pytest.mark.parametrize(("name", "size"), [("max_result", 10), ("max_result", 999_999.0)])
 def test_a_small_size_gets_a_warning_whose_spellings_work(name, size):
     with ThreadPoolExecutor(1) as threads:
         with pytest.warns(UserWarning, match=f"{name}={size:.0f} means {size:.0f} bytes") as warned:

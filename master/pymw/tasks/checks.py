@@ -88,17 +88,29 @@ def nbytes(name: str, value: Any) -> int:
     return round(size) if typed else int(size)
 
 
-def warn_of_small_sizes(given: Mapping[str, Any]) -> None:
-    """Warn of the sizes among valid options that are probably meant as MB or GB, as for Slurm or HTCondor."""
-    for name in ("memory", "disk", "max_result"):
+def new_sizes(given: Mapping[str, Any]) -> None:
+    """Check the valid options that a program gives for sizes that are meant as MB or GB, as for Slurm.
+
+    Options that a run has stored never come here. Raises ValueError.
+    """
+    for name in ("memory", "disk"):
         value = given.get(name)
-        if value is None or isinstance(value, str) or value >= MEGABYTE:
-            continue
-        digits = f"{float(value):.12g}"
-        larger = f'{name}="{digits}MB"' + (f' or {name}="{digits}GB"' if value < 1000 else "")
+        if value is not None and (size := nbytes(name, value)) < MEGABYTE:
+            raise ValueError(
+                f"{name}={value!r} means {size} bytes, but it must be 1 MB or more: "
+                f"write a larger unit, as in {_in_larger_units(name, size)}"
+            )
+    value = given.get("max_result")  # a small result is usual
+    if value is not None and not isinstance(value, str) and value < MEGABYTE:
+        size = int(value)
         thread_warnings.warn(
-            f'{name}={digits} means {digits} bytes: write the unit, as in {larger}, or "{digits}B" to confirm'
+            f"max_result={size} means {size} bytes: write the unit, as in "
+            f'{_in_larger_units("max_result", size)}, or "{size}B" to confirm'
         )
+
+
+def _in_larger_units(name: str, size: int) -> str:
+    return f'{name}="{size}MB"' + (f' or {name}="{size}GB"' if size < 1000 else "")
 
 
 def waiting_time(name: str, value: Any) -> float | None:

@@ -176,7 +176,7 @@ class BOINCInterface(Interface):
             max_error_results=max_error_results,
             cores=cores,
         )
-        checks.warn_of_small_sizes({"memory": memory, "disk": disk, "max_result": max_result})
+        checks.new_sizes({"memory": memory, "disk": disk, "max_result": max_result})
         self._jobs.agreement = agreements.checked("agreement", agreement) or self._jobs.agreement
         self._jobs.demand = demand
         # `pymw retry` must not accept a single computer's result where the program would not.

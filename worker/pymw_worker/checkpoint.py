@@ -20,7 +20,7 @@ from pymw_worker.boinc import init_data
 from pymw_worker.errors import FormatError, Unreadable
 from pymw_worker.formats import container, outcome
 from pymw_worker.system import durable
-from pymw_worker.task_api import reports, saving_cost, task_files
+from pymw_worker.task_api import reports, save_timer, saving_cost, task_files
 
 PERIOD = 60.0  # seconds between two checkpoints: the clients' default
 COST = 20  # `every` waits for at least this many times the duration of the last `save`
@@ -29,7 +29,7 @@ COST = 20  # `every` waits for at least this many times the duration of the last
 # ones; the same pickled, once it is needed.
 _job = {"call": "", "ended": None, "pickled": None}
 _due = {}  # by name: when `every` next returns True, and how many seconds it waits for that
-_took = [0.0]  # seconds for the last `save`
+_took = [0.0]  # seconds for the last `save`, without pauses
 _cost = saving_cost.SavingCost()
 _on_shared_disk = []  # the job's CallCheckpoints, with the option shared_disk
 
@@ -55,11 +55,15 @@ def save(state, name=""):
     if not path:
         return
     began = time.time()
-    if _on_shared_disk:
-        _on_shared_disk[0].save(_position(), name, lambda new_path: _write(new_path, {}, state))
-    else:
-        _save_in_slot(path, state, name)
-    _took[0] = max(0.0, time.time() - began)
+    timer = save_timer.SaveTimer()
+    try:
+        if _on_shared_disk:
+            _on_shared_disk[0].save(_position(), name, lambda new_path: _write(new_path, {}, state))
+        else:
+            _save_in_slot(path, state, name)
+    finally:
+        seconds = timer.stop()
+    _took[0] = seconds
     _cost.add(began, _took[0])
 
 

@@ -167,6 +167,20 @@ class Checkpoints(SlotCase):
         checkpoint.every(10)
         self.assertEqual(checkpoint._due[""][1], 240)
 
+    def test_a_pause_is_no_cost_of_saving(self):
+        clock = time.time
+
+        class Interrupted(object):
+            def __reduce__(self):
+                time.time = lambda: clock() + 3600
+                return int, ()
+
+        try:
+            checkpoint.save(Interrupted())
+        finally:
+            time.time = clock
+        self.assertTrue(checkpoint._took[0] < 60, checkpoint._took[0])
+
     def test_outside_a_worker_every_is_always_false(self):
         del os.environ[names.SLOT_VARIABLE]
         self.assertEqual([checkpoint.every(0) for _ in range(3)], [False] * 3)

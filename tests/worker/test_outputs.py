@@ -118,3 +118,21 @@ def test_a_file_that_cannot_be_read_is_the_tasks_own_fault(
     found = outputs.packed(value, slot, slot, str(tmp_path / "bundle"), ["*"], None)
     assert (found["status"], found["type"]) == (outcome.UNRETURNABLE, outcome.BAD_FILES)
     assert found["message"] == "the output file a.csv cannot be read: No such file or directory"
+
+
+def test_a_temporary_file_that_a_scanner_holds_fails_no_call(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def refuse(path: str, *others: str) -> None:
+        raise PermissionError(13, "The file is being used by another process", path)
+
+    (tmp_path / "bundle").write_bytes(bundle.pack("source", "task", "2.5-", b""))
+    (tmp_path / "a.csv").write_text("1")
+    value = {"status": outcome.VALUE, "value_bytes": b""}
+    arguments = value, str(tmp_path), str(tmp_path), str(tmp_path / "bundle"), ["*.csv", "*tmp"], None
+    expected = outputs.packed(*arguments)
+    monkeypatch.setattr(os, "remove", refuse)
+    assert [outputs.packed(*arguments) for _ in range(2)] == [expected] * 2
+    monkeypatch.setattr(os, "replace", refuse)
+    with pytest.raises(PermissionError):  # which postpones the job
+        outputs.packed(*arguments)

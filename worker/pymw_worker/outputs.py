@@ -31,7 +31,7 @@ _UNREADABLE = (errno.EACCES, errno.EPERM, errno.ENOENT)
 def left_in(folder):
     """Return the paths of the files in a folder by their names there, with / between the parts.
 
-    Links, devices and Python's own files are left out. Raises OSError.
+    Links, devices, and Python's and the worker's own files are left out. Raises OSError.
     """
     files = {}
     folders = [("", paths.whole(folder))]
@@ -41,6 +41,8 @@ def left_in(folder):
             inside = prefix + paths.to_text(name)
             below = os.path.join(path, name)
             mode = os.lstat(below).st_mode
+            if inside.endswith(durable.TEMPORARY):
+                continue
             if stat.S_ISDIR(mode) and name != _CACHE:
                 folders.append((inside + "/", below))
             elif stat.S_ISREG(mode) and inside != names.MAIN and not _is_bytecode(inside, below):
@@ -130,7 +132,7 @@ def write(path, files, limit=None):
 
         durable.write(path, produce)
     finally:
-        os.remove(bodies)
+        durable.discard(bodies)
     return _digest(members)
 
 
@@ -140,7 +142,7 @@ def move(path, target):
         durable.replace(path, target)
     except OSError:
         durable.write(target, lambda write_piece: copy(path, write_piece))
-        os.remove(path)
+        durable.discard(path)
 
 
 def unpack(path, folder, digest, limit=None):
@@ -260,5 +262,7 @@ def packed(result, slot, folder, bundle_path, patterns, most):
         if error.errno not in _UNREADABLE:
             raise
         name = paths.to_text(os.path.basename(error.filename or ""))
+        if not name or name.endswith(durable.TEMPORARY):  # the worker's own file, so the task is not to blame
+            raise
         message = "the output file %s cannot be read: %s" % (name, text.reason(error))
     return dict(status=outcome.UNRETURNABLE, type=outcome.BAD_FILES, message=message)

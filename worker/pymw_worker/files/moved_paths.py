@@ -19,6 +19,7 @@ import sys
 
 from pymw_worker.files import file_watch, value_strings, withheld
 from pymw_worker.files.file_watch import below, is_absolute, slashed
+from pymw_worker.system import durable
 
 _CHUNK = 1 << 20  # bytes
 _MAX_SUSPECTS = 100
@@ -257,7 +258,7 @@ def _rewrite(path, translate):
     """Translate each line of a file. It stays the same file, because it may have a second name."""
     import shutil
 
-    temporary = path + ".pymw_part"
+    temporary = path + durable.TEMPORARY
     how = dict(encoding="utf-8", errors="surrogateescape", newline="")
     source, target = open(path, **how), open(temporary, "w", **how)
     try:
@@ -268,7 +269,7 @@ def _rewrite(path, translate):
     finally:
         source.close()
         target.close()
-        os.remove(temporary)
+        durable.discard(temporary)
 
 
 def _unredirected(function):

@@ -4,6 +4,7 @@ import os
 
 from pymw_worker import text
 from pymw_worker.files import file_watch
+from pymw_worker.system import durable
 
 _MAX_LIST = 1000 * 1000  # bytes of the list of the files that are sent back; well below manifest.py's limit
 _ENTRY = 100  # bytes of a file in that list, besides its name
@@ -31,7 +32,7 @@ def remove_unsendable(folder, changes, patterns, room):
             room, list_room = room - size, list_room - entry
             folded.add(name.lower())
         else:
-            os.remove(paths[name])
+            durable.remove(paths[name])
             changes[name] = file_watch.UNSENT, size
 
 

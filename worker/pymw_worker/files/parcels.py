@@ -98,7 +98,7 @@ def _made_room_for(folder, name):
             _made.append((path, None))
         path = os.path.join(path, part)
     if _earlier and os.path.lexists(path):
-        os.remove(path)
+        durable.remove(path)
     return path
 
 

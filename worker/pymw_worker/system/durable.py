@@ -154,7 +154,7 @@ def write_stream(path, fill):
             stream.close()
         replace(temporary, path)
     except:
-        _remove_quietly(temporary)
+        discard(temporary)
         raise
 
 
@@ -186,17 +186,27 @@ def rename(src, dst):
     On Windows it retries for some seconds while another program, such as a virus scanner, has a file open.
     Raises OSError.
     """
+    _when_not_busy(lambda: _rename(src, dst), dst)
+
+
+def remove(path):
+    """Remove a file that must not stay. It retries as `rename` does. Raises OSError."""
+    _when_not_busy(lambda: os.remove(path), path)
+
+
+def _when_not_busy(change, path):
+    """Call change(), which replaces or removes `path`, until no other program is in its way."""
     deadline = Deadline(TIMEOUT)
     pause = 0.01
     while True:
         try:
-            _rename(src, dst)
+            change()
             return
         except OSError:
             error = sys.exc_info()[1]
             if getattr(error, "winerror", None) not in _BUSY or deadline.has_passed():
                 raise
-            if os.path.isdir(dst):  # Windows never replaces a folder, and calls that "access denied", too
+            if os.path.isdir(path):  # Windows never replaces a folder, and calls that "access denied", too
                 raise
         time.sleep(pause)
         pause = min(pause * 2, 0.5)
@@ -206,7 +216,7 @@ def sweep(folder, prefix=""):
     """Remove the temporary files with this prefix that a killed process has left in `folder`."""
     for name in os.listdir(folder):
         if name.startswith(prefix) and name.endswith(TEMPORARY):
-            _remove_quietly(os.path.join(folder, name))
+            discard(os.path.join(folder, name))
 
 
 def _rename(src, dst):
@@ -267,7 +277,8 @@ def _random_digits():
     return str(binascii.hexlify(os.urandom(4)).decode("ascii"))  # str: Python 2 mixes no unicode into paths
 
 
-def _remove_quietly(path):
+def discard(path):
+    """Remove a file that is no longer needed, if that is possible now: a virus scanner may have it open."""
     try:
         os.remove(path)
     except OSError:

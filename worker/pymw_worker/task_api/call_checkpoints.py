@@ -43,7 +43,7 @@ class CallCheckpoints(object):
             durable.sync(self._directory)  # the call's folder is new
         for _, path in earlier:
             if path.endswith(self._attempt):
-                _ignoring(errno.ENOENT, os.remove, path)
+                durable.discard(path)
         _tell_supervisor()
 
     def newest_first(self, position, name):

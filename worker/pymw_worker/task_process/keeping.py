@@ -110,7 +110,7 @@ class Keeping(object):
             sleep(_POLL_PERIOD)
             if os.access(path, os.F_OK):
                 fields = pickle.loads(durable.read_bytes(path))
-                os.remove(path)
+                durable.remove(path)
                 return NextJob(*fields)
         return None
 

@@ -12,6 +12,7 @@ import threading
 import types
 
 from pymw_worker import errors, names, text
+from pymw_worker.system import durable
 
 # {x}, {1} and {}, also with a format such as {x:.3f}; {{x}} is the text {x}. Other braces stay as they are.
 FIELD = re.compile("\\{\\{([A-Za-z_]\\w*|[0-9]*)\\}\\}|\\{([A-Za-z_]\\w*|[0-9]*)(:[^{}\\s]*)?\\}")
@@ -321,7 +322,7 @@ def _here():
 def _copy_link(name):
     """Replace the link to a large file by a copy: programs may change their arguments, or refuse links."""
     original = os.path.realpath(name)
-    os.remove(name)
+    durable.remove(name)
     shutil.copy(original, name)
 
 

@@ -24,6 +24,7 @@ from pymw.runs.record import TaskRecord
 from pymw.runs.run import RunDispatcher
 from pymw.runs.run_folder import error_context
 from pymw.runs.store import Store
+from pymw.tasks import checks
 from pymw.tasks.agreement import FUNCTION
 from pymw.tasks.declarations import Interfaces
 from pymw.tasks.ending import Ending
@@ -56,6 +57,9 @@ def interface_of(folder: Path, changes: Mapping[str, Any]) -> Interface:
     if boinc_args:
         # A function that compared results is not here: then they must be equal.
         agreement = Options.from_kept({"agreement": boinc_args.pop("agreement")}).agreement
+        for name in ("memory", "disk"):  # earlier releases have stored smaller sizes than a program may give
+            if boinc_args.get(name):
+                boinc_args[name] = max(boinc_args[name], checks.MEGABYTE)
         interface.set_boinc_args(**boinc_args, agreement=agreement)
     return interface  # type: ignore[no-any-return]
 

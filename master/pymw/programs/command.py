@@ -84,7 +84,7 @@ class FileName(str):
     __slots__ = ()
 
 
-class _CommandBundle(CodeBundle):
+class CommandBundle(CodeBundle):
     """A program. Its key does not depend on whether its files are sent, nor on the version of PyMW."""
 
     @property
@@ -278,7 +278,7 @@ class Command:
             )
         except FormatError as error:
             raise FunctionError(f"the command {self.__name__} cannot be sent: {error}") from error
-        return _CommandBundle(
+        return CommandBundle(
             entry=entry,
             form=bundle.SOURCE,
             python=_PYTHON,

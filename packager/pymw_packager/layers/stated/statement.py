@@ -76,6 +76,7 @@ class Asked:
         has_projects: whether the file names folders or repositories, which pip must build.
         needs_pip: whether it has lines besides the `requirements`.
         resolved: the packages whose dependencies the file lists too, whatever their metadata says.
+        limits: the versions that its files of constraints allow.
     """
 
     requirements: list[Requirement] = field(default_factory=list)
@@ -83,7 +84,7 @@ class Asked:
     has_projects: bool = False
     needs_pip: bool = False
     resolved: frozenset[str] = frozenset()
-    _limits: list[Requirement] = field(default_factory=list)
+    limits: list[Requirement] = field(default_factory=list)
     _fixed: set[str] = field(default_factory=set)
     _arguments: list[str] = field(default_factory=list)
     _lines: list[str] = field(default_factory=list)
@@ -112,7 +113,7 @@ class Asked:
         self.needs_pip = bool(selection.projects or selection.unread)
         if selection.is_complete:
             self.resolved = frozenset(canonicalize_name(each.name) for each in selection.requirements)
-        self._limits = selection.limits
+        self.limits = selection.limits
         self._fixed = selection.fixed
         self._lines = [*selection.settings, *selection.lines, *map(str, selection.limits)]
 
@@ -122,7 +123,7 @@ class Asked:
             return False
         return all(
             requirement.specifier.contains(version, prereleases=True)
-            for requirement in (*self.requirements, *self._limits)
+            for requirement in (*self.requirements, *self.limits)
             if requirement.specifier and canonicalize_name(requirement.name) == name
         )
 

@@ -10,6 +10,7 @@ import sys
 
 from pymw_worker.files import file_watch, withheld
 from pymw_worker.files.path_strings import comparable, in_type_of
+from pymw_worker.system import interpreters
 
 _LISTING = ("listdir", "scandir")
 _OPENING = ("open", "_builtin_open", "bltn_open", "_dlopen", "connect")
@@ -294,9 +295,29 @@ def _starting(initialize):
             args = [active[0].find(word) for word in args]
         if active and not options.get("cwd"):
             _show_command(active[0], args if isinstance(args, (list, tuple)) else [args])
-        initialize(self, args, *more, **options)
+        words = _words_of(args) if active and not more and not options.get("shell") else []
+        if not words or options.get("executable"):
+            return initialize(self, args, *more, **options)
+        surroundings = options.get("cwd"), options.get("env")
+        runnable = interpreters.runnable(words, *surroundings)
+        try:
+            return initialize(self, args if runnable is words else runnable, **options)
+        except OSError:
+            error = sys.exc_info()[1]
+            obstacle = interpreters.obstacle(words[0], *surroundings)
+            if obstacle:
+                error.strerror = "%s (%s)" % (error.strerror, obstacle)
+                error.args = error.errno, error.strerror  # these are pickled
+            raise error
 
     return start
+
+
+def _words_of(args):
+    """Return the words of what Popen takes without a shell; [] for an iterator, which must stay unread."""
+    if isinstance(args, (list, tuple)):
+        return list(args)
+    return [args] if comparable(args) else []
 
 
 def _globbing(search, prefix):

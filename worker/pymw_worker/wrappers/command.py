@@ -12,7 +12,7 @@ import threading
 import types
 
 from pymw_worker import errors, names, text
-from pymw_worker.system import durable
+from pymw_worker.system import durable, interpreters
 
 # {x}, {1} and {}, also with a format such as {x:.3f}; {{x}} is the text {x}. Other braces stay as they are.
 FIELD = re.compile("\\{\\{([A-Za-z_]\\w*|[0-9]*)\\}\\}|\\{([A-Za-z_]\\w*|[0-9]*)(:[^{}\\s]*)?\\}")
@@ -101,8 +101,9 @@ class Command(object):
             try:
                 status, outputs = _run(line, program, self.shell, to_repeat)
             except EnvironmentError:
-                reason = text.message_of(sys.exc_info()[1])  # the program for the next platform may run here
-                continue
+                reason = text.message_of(sys.exc_info()[1])
+                reason = interpreters.obstacle(program) or reason
+                continue  # the program for the next platform may run here
             if _has_lacked_memory(status, earlier_kills):
                 os.kill(os.getpid(), _SIGKILL)  # so the worker handles it like the kill of any task
             if self.is_text == EXACT:
@@ -273,7 +274,7 @@ def _run(line, program, is_for_shell, to_repeat):
     nothing = open(os.devnull, "rb")
     try:
         process = subprocess.Popen(
-            line[0] if is_for_cmd else [program] + line[1:],
+            line[0] if is_for_cmd else interpreters.runnable([program] + line[1:]),
             shell=is_for_cmd,
             stdin=nothing,
             stdout=subprocess.PIPE,

@@ -1,0 +1,104 @@
+"""Starts Python programs that ask for a Python which this computer lacks, or which the sandbox forbids.
+
+    #!/opt/author/venv/bin/python
+
+Such a script runs in the task's own Python. Its file stays as it is, because it may go back as an output.
+"""
+
+import os
+import re
+import sys
+
+from pymw_worker import names, text
+
+_PYTHON = re.compile("python[0-9.]*(\\.exe)?\\Z")
+_LONGEST_LINE = 512  # bytes
+
+
+def runnable(words, folder=None, variables=None):
+    """Return a command line, with the task's Python in the place of one that cannot be used.
+
+    Args:
+        folder, variables: the directory and the environment in which it starts; by default this process's.
+    """
+    if names.SLOT_VARIABLE not in os.environ or not words:  # elsewhere, it runs as in the program
+        return words
+    program = _as_string(words[0])
+    path = _find(program, folder, variables)
+    if path is None:
+        return [sys.executable] + list(words[1:]) if _is_python(program) else words
+    interpreter = _unusable_interpreter(path, folder, variables)
+    if interpreter and _is_python(interpreter[0]):
+        return [sys.executable] + interpreter[1:] + [os.path.abspath(path)] + list(words[1:])
+    return words
+
+
+def obstacle(program, folder=None, variables=None):
+    """Return a sentence that names a script's unusable interpreter, or "". The system blames the script."""
+    path = _find(_as_string(program), folder, variables)
+    interpreter = path and _unusable_interpreter(path, folder, variables)
+    if not interpreter:
+        return ""
+    return "its first line names %s, which is missing or forbidden on this computer" % interpreter[0]
+
+
+def _as_string(word):
+    return getattr(os, "fsdecode", text.to_bytes)(word)  # Python 2 has paths as bytes
+
+
+def _is_python(program):
+    return bool(_PYTHON.match(re.split("[/\\\\]", program)[-1]))
+
+
+def _unusable_interpreter(script, folder, variables):
+    """Return the words of a script's first line, without `env`, if they cannot be run; otherwise []."""
+    start = _start_of(script) or ""
+    if not start.startswith("#!"):
+        return []
+    words = start[2:].split("\n")[0].split()
+    has_env = bool(words) and os.path.basename(words[0]) == "env"
+    if has_env:
+        words = words[2:] if words[1:2] == ["-S"] else words[1:]
+    if not words or words[0].startswith("-") or "=" in words[0]:  # only env knows what these mean
+        return []
+    if os.name == "nt" or _find(words[0], folder, variables) is None:  # Windows reads no first lines
+        return words
+    return []
+
+
+def _find(program, folder, variables):
+    """Return the path of a program that the task may run; None if there is none."""
+    folders = [""]
+    if not os.path.dirname(program):
+        folders = (os.environ if variables is None else variables).get("PATH", os.defpath).split(os.pathsep)
+    suffixes = [""]
+    if os.name == "nt":
+        folders, suffixes = [""] + folders, [".exe", ""]
+    for directory in folders:
+        for suffix in suffixes:
+            path = os.path.join(_as_string(folder or ""), directory, program + suffix)
+            if _start_of(path) is not None and _original(os.access)(path, os.X_OK):  # it ignores the sandbox
+                return path
+    return None
+
+
+def _start_of(path):
+    """Return the first bytes of a plain file as a string; None if it cannot be read."""
+    try:
+        descriptor = _original(os.open)(path, os.O_RDONLY | getattr(os, "O_NONBLOCK", 0))
+    except (EnvironmentError, ValueError):
+        return None
+    try:
+        try:
+            return _as_string(os.read(descriptor, _LONGEST_LINE))
+        except UnicodeError:  # a compiled program on Windows
+            return ""
+        except EnvironmentError:  # a folder
+            return None
+    finally:
+        os.close(descriptor)
+
+
+def _original(function):
+    """Return a function of `os` without file_functions.py, which would report our looks as the task's."""
+    return getattr(function, "original", function)

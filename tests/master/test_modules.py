@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import sys
 from pathlib import Path
+from typing import Any
 
+import pymw
 import pytest
 from pymw.programs import code_bundle
 
@@ -269,3 +271,22 @@ def test_unsendable_files_of_a_package_are_skipped(tmp_path: Path, monkeypatch: 
 
 def plain():  # type: ignore[no-untyped-def]
     return 1
+
+
+@pytest.mark.parametrize(
+    ("module", "reason"), [("aux", "a device on Windows"), ("model", "only by case"), ("other", "")]
+)
+def test_an_imported_module_that_cannot_travel_is_named(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, module: str, reason: str
+) -> None:
+    package = f"box_with_{module}"
+    write(tmp_path, {f"{package}/{name}.py": "" for name in ("__init__", "aux", "Model", "model", "other")})
+    monkeypatch.syspath_prepend(tmp_path)
+    namespace: dict[str, Any] = {"__name__": "__main__"}
+    exec(f"def task():\n    from {package} import {module}", namespace)
+    code = code_bundle.pickled(namespace["task"])
+    if reason:
+        with pytest.raises(pymw.FunctionError, match=f"{package}.{module} cannot be sent.*{reason}"):
+            code.require_all_modules()
+    else:
+        code.require_all_modules()

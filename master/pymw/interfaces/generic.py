@@ -194,7 +194,9 @@ class GenericInterface(Interface):
         return max(0, len(self._idle) - max(0, len(self._waiting) - MAX_OVERTAKEN))
 
     def check(self, task: Task) -> None:
-        """Raise InterfaceError if the task can never get its packages."""
+        """Raise InterfaceError if the task can never get its packages, and FunctionError for its modules."""
+        if task.bundle is not None and not task.options.shared_disk:
+            task.bundle.require_all_modules()
         if task.bundle is not None and _has_layers(task.options):
             self._environments.check(task.bundle, task.options)
 

@@ -40,7 +40,7 @@ from pymw.programs.large_data.blobs import Blob, Named
 from pymw.programs.large_data.lean_function import LeanFunction
 from pymw.programs.large_data.stored_data import Stored
 from pymw.programs.notices import Workers
-from pymw.programs.own_modules import replaced
+from pymw.programs.own_modules import replaced, unsendable
 from pymw.programs.own_modules.module_origin import is_own, top_of
 from pymw.programs.own_modules.named_modules import FoundModule
 from pymw.programs.own_modules.shipped_modules import Modules
@@ -171,6 +171,17 @@ class CodeBundle:
             if path.endswith(".py") and (module in self.modules or not self.modules):
                 words |= mentions.of_source(code.module(path))
         return frozenset(words)
+
+    def require_all_modules(self) -> None:
+        """Raise FunctionError if a worker that has only this bundle would lack one of the user's modules."""
+        if self._why_incomplete:
+            raise FunctionError(self._why_incomplete)
+
+    @cached_property
+    def _why_incomplete(self) -> str:
+        statements = self.program.imports if self.program else ()
+        imported = {name for statement in statements for name in (statement.module, *statement.taken())}
+        return unsendable.reason(self.modules, bundle.read(self.data).modules(), imported)
 
     def lasting_key(self) -> bytes | None:
         """Return a key that is equal under all versions of Python; None if the source is unknown."""

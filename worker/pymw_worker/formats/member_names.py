@@ -22,7 +22,7 @@ def check(names, label):
     """
     files, folders = {}, {}
     for name in names:
-        problem = _problem(name)
+        problem = problem_of(name)
         if problem:
             raise FormatError("%s has a member named %s, which %s" % (label, _printable(name), problem))
         parts = folded(name).split("/")
@@ -37,7 +37,7 @@ def check(names, label):
             folders[folder] = True
 
 
-def _problem(name):
+def problem_of(name):
     """Return the reason why a name cannot be used, or None."""
     if len(text.to_bytes(name)) > MAX_NAME:
         return "is too long"

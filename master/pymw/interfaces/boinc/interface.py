@@ -245,6 +245,8 @@ class BOINCInterface(Interface):
         # An error would end the program, which could then not collect what its run has queued.
         if not self._left_jobs:
             self._jobs.require_releases(task.options)
+        if task.bundle is not None and not task.options.shared_disk:
+            task.bundle.require_all_modules()
         if task.bundle is not None:
             self._jobs.environments.check(task.bundle, task.options)
 

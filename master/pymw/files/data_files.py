@@ -191,10 +191,21 @@ def read(files: Files) -> DataFiles:
         bundle.EXECUTABLE: list(executables),
         bundle.FIRST_IN_PATH: [name for name, path in executables.items() if _is_first_in_path(name, path)],
         bundle.TIMES: times,
+        bundle.SYMLINKS: _symlinks(entries),
         bundle.LARGE: [file.line for file in large.values()],
     }
     facts = {fact: "\n".join(lines) for fact, lines in lines_by_fact.items() if lines}
     return DataFiles(contents, tuple(large.values()), facts)
+
+
+def _symlinks(entries: list[_Entry]) -> list[str]:
+    """Return the lines of the fact about the files that are links to other ones among them."""
+    links = {entry.name: entry.path.resolve() for entry in entries if entry.path.is_symlink()}
+    if not links:
+        return []
+    targets = [entry for entry in entries if entry.name not in links and not entry.same_as]
+    names = {entry.path.resolve(): entry.name for entry in targets}
+    return [f"{names[target]}\t{link}" for link, target in links.items() if target in names]
 
 
 def _is_program(path: Path) -> bool:

@@ -16,6 +16,7 @@ import fnmatch
 import os
 import re
 import sys
+from collections.abc import Iterator
 from contextlib import suppress
 from functools import lru_cache
 from pathlib import Path, PurePosixPath
@@ -114,6 +115,7 @@ class _Layout(NamedTuple):
     modules: list[str]
     room: int | None = None
     has_outputs: bool = False
+    symlinks: tuple[tuple[str, str], ...] = ()
 
 
 class TaskFolders:
@@ -233,12 +235,35 @@ def _links_in_folders(code: CodeBundle) -> list[tuple[str, str]]:
     return [(source, link) for source, _, link in (line.partition("\t") for line in lines)]
 
 
+def _symlinks(code: CodeBundle, second_names: list[tuple[str, str]]) -> Iterator[tuple[str, str]]:
+    """Yield the path of a file in the task's folder, and that of a symbolic link to it, for each sent link.
+
+    A link leads to the file's path as the program has it, because there the file has all its neighbours.
+    """
+
+    def paths_of(name: str) -> list[str]:
+        others = [
+            path + name.removeprefix(short)
+            for short, path in second_names
+            if f"{name}/".startswith(f"{short}/") and not path.startswith("../")
+        ]
+        return [name, *others]
+
+    lines = container.read(code.data, bundle.KIND).facts.get(bundle.SYMLINKS, "")
+    for line in filter(None, lines.split("\n")):
+        target, _, link = line.partition("\t")
+        for path in paths_of(link):
+            yield paths_of(target)[-1], path
+
+
 def _layout(code: CodeBundle, options: Options, wanted: _Outputs, folders: tuple[str, ...]) -> _Layout:
     layout = _Layout(_links_in_folders(code), {}, [], folders, [], wanted.patterns, [], [], None)
     layout.homes.extend(spelling.as_posix() for spelling in spellings(wanted.home))
     known_folders = set(folders)
+    in_folders = len(layout.links)
     for name, path in dict(options.matched_files()).items():
         known_folders.update(_add_listed(layout, name, path, options))
+    layout = layout._replace(symlinks=tuple(_symlinks(code, layout.links[in_folders:])))
     if options.sends_named_files:
         layout.roots.update(_roots_of_program(wanted.home))
     for pattern in wanted.patterns:  # the task may create these folders

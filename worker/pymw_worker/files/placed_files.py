@@ -1,8 +1,10 @@
 """Gives a task's files their further paths: those that its program uses, and those in its home folder."""
 
 import os
+import sys
 
 from pymw_worker.files.path_strings import current_folder
+from pymw_worker.system import durable
 
 _MAX_COPIED = 250 * 1000 * 1000  # bytes in the task's home; they count towards its limit of disk space
 
@@ -17,6 +19,7 @@ class PlacedFiles(object):
     def __init__(self, is_worker):
         self._is_worker = is_worker
         self._made = []  # each path with the state of its file, or with None for a folder
+        self._pointing = []  # the target and the path of each symbolic link from `point`
 
     def make_folder(self, path):
         """Create a folder with its parents, as far as that is possible."""
@@ -38,12 +41,27 @@ class PlacedFiles(object):
                 return
             self._made.append((target, state_of(source)))
 
+    def point(self, target, path):
+        """Turn the copy of a file into a symbolic link to it: a program looks for its library beside itself.
+
+        That lasts only for the call, because whatever collects outputs or clears the folder ignores links.
+        """
+        state = quietly(state_of, target)
+        if state is None or quietly(state_of, path) != state:  # the task changed one before its checkpoint
+            return
+        if os.name == "posix" and sys.version_info >= (2, 6) and sys.platform != "wasi":
+            relative = os.path.relpath(target, os.path.dirname(path))  # novm
+            if _replace(path, lambda new_path: os.symlink(relative, new_path)):
+                self._pointing.append((target, path))
+
     def states(self):
         """Return the state in which each file was placed, by its normalized path."""
         return dict([(os.path.normpath(path), state) for path, state in self._made])
 
     def remove(self):
         """Remove the files that the task has not changed, and the folders that are empty then."""
+        while self._pointing:
+            _end_pointing(*self._pointing.pop())
         current = quietly(current_folder)
         for path, state in self._made[::-1]:
             if state is None:
@@ -91,6 +109,25 @@ class Home(object):
             _second_name(source, target)
 
 
+def _end_pointing(target, path):
+    """Give a link's name to its file, unless the task has put something else there."""
+    if os.path.islink(path) and os.path.realpath(path) == os.path.realpath(target):
+        _replace(path, lambda new_path: _second_name(target, new_path))
+
+
+def _replace(path, create):
+    """Replace a file by what create(new_path) makes; return whether the disk and the sandbox allow that."""
+    new_path = path + durable.TEMPORARY
+    durable.discard(new_path)
+    try:
+        create(new_path)
+        durable.rename(new_path, path)
+    except EnvironmentError:
+        durable.discard(new_path)
+        return False
+    return True
+
+
 def state_of(path):
     """Return what changes when a file is written."""
     status = os.stat(path)
@@ -99,8 +136,8 @@ def state_of(path):
 
 def _second_name(source, target):
     try:
-        if os.path.islink(source):  # a large file
-            os.symlink(os.readlink(source), target)
+        if os.path.islink(source):  # a large file, or a link from `point`, which is relative
+            os.symlink(os.path.join(os.path.dirname(source), os.readlink(source)), target)
         else:
             os.link(source, target)
     except (EnvironmentError, AttributeError):  # a file system or a sandbox without links

@@ -81,13 +81,17 @@ class Places(object):
         room: The bytes that these files may have if the program has not asked for them, so that they must
             not fail the task; otherwise None.
         has_outputs: Whether the task has the option `outputs`, and so its own folder on every interface.
+        symlinks: Pairs of a file's path in the folder and another one, which the program has as a link to it.
 
     Attributes:
         paths: The moved_paths.Paths; None under Python 2.
         is_unix_on_windows: Whether this is Windows, and the program's system is not.
     """
 
-    def __init__(self, links, roots, homes, folders, known, outputs, in_home, modules, room, has_outputs):
+    def __init__(
+        self, links, roots, homes, folders, known, outputs, in_home, modules, room, has_outputs, symlinks=()
+    ):
+        self._symlinks = symlinks if text.PYTHON_3 else read_again(symlinks)
         if not text.PYTHON_3:
             links, roots, homes, folders, known, outputs, in_home = read_again(
                 (links, roots, homes, folders, known, outputs, in_home)
@@ -197,6 +201,8 @@ class Places(object):
             self._folder = folder
             for name, path in self._links:
                 self._placed.link(os.path.join(folder, name), os.path.join(folder, path))
+            for name, path in self._symlinks:
+                self._placed.point(os.path.join(folder, name), os.path.join(folder, path))
             for name in self._folders:  # later, `find` would take these for their places
                 if name.startswith("../"):
                     self._placed.make_folder(os.path.normpath(os.path.join(folder, name)))

@@ -22,7 +22,9 @@ MODULES, FILES = "modules/", "files/"
 EXECUTABLE, TIMES, LARGE = "executable", "times", "large"
 # The executable ones that the program finds in its PATH. They go before the computer's own of those names.
 FIRST_IN_PATH = "first-in-path"
-_OF_FILES = (EXECUTABLE, FIRST_IN_PATH, TIMES, LARGE)
+# A line for each one that is a symbolic link to another one: that one's name, a tab, and the link's.
+SYMLINKS = "symlinks"
+_OF_FILES = (EXECUTABLE, FIRST_IN_PATH, TIMES, LARGE, SYMLINKS)
 # A fact of bundles that stay on the master's computer: the paths of those large files, in order.
 PATHS = "paths"
 
@@ -143,7 +145,7 @@ def pack(
         modules, files: bytes by relative path, such as "package/__init__.py" or "tables/a.csv".
         cloudpickle: its version, for PICKLE.
         imports: standard modules that not every Python has; the launcher prefers one that does.
-        file_facts: text by EXECUTABLE, FIRST_IN_PATH, TIMES and LARGE.
+        file_facts: text by EXECUTABLE, FIRST_IN_PATH, TIMES, LARGE and SYMLINKS.
     """
     facts = {"form": form, "entry": entry, "python": python}
     if requires:

@@ -1,0 +1,35 @@
+"""A sent link to a sent file stays a link."""
+
+from pathlib import Path
+
+import pymw
+import pytest
+
+pytestmark = pytest.mark.slow
+LINKS = ("current", "opt/lib/same")
+
+
+def read_neighbours():
+    return [(Path(link).resolve().parent.parent / "etc" / "rate").read_text() for link in LINKS]
+
+
+def write_through_link():
+    Path("current").write_text("new")
+    return Path("opt/lib/model").read_text()
+
+
+@pytest.mark.parametrize("interface", ["multicore", "generic"])
+def test_a_link_leads_to_the_neighbours_of_its_file(tmp_path, monkeypatch, interface):
+    monkeypatch.chdir(tmp_path)
+    for name in ("opt/lib/model", "opt/etc/rate"):
+        Path(name).parent.mkdir(parents=True)
+        Path(name).write_text("5")
+    Path("current").symlink_to("opt/lib/model")
+    Path("opt/lib/same").symlink_to("model")
+    files = ["current", "opt/lib", "opt/etc"]
+    with pymw.Master(interface, max_workers=1, files=files, spot_check=False) as master:
+        reading = master.options(outputs="**").submit(read_neighbours)
+        assert (reading.result(60), reading.files) == (read_neighbours(), {})
+        writing = master.options(outputs="current").submit(write_through_link)
+        assert (writing.result(60), writing.files["current"].read_text()) == ("new", "new")
+    assert Path("current").read_text() == "5"

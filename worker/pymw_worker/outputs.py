@@ -9,13 +9,15 @@ import fnmatch
 import os
 import stat
 import sys
+import time
 
 from pymw_worker import names, text
 from pymw_worker.errors import FormatError
-from pymw_worker.formats import bundle, container, digests, manifest, member_names, outcome
+from pymw_worker.formats import bundle, container, digests, file_times, manifest, member_names, outcome
 from pymw_worker.system import durable, paths
 
 KIND = "files"
+_TIMES = "times"  # a fact: that of each member, in the order of their names' UTF-8
 NOTHING = digests.sha256_of("".encode("ascii"))  # the digest of no files
 
 _CHUNK = 1 << 16
@@ -124,7 +126,7 @@ def write(path, files, limit=None):
             members = [_add(stream, name, files[name]) for name in order]
         finally:
             stream.close()
-        head = manifest.pack(KIND, {}, members)
+        head = _head(members, [files[name] for name in order])
 
         def produce(write_piece):
             write_piece(head)
@@ -136,12 +138,24 @@ def write(path, files, limit=None):
     return _digest(members)
 
 
+def _head(members, member_paths):
+    """Return the container's head. The files' times are not in the digest, since replicas must agree."""
+    if sys.platform != "wasi":  # its clock is not the computer's
+        times = " ".join([file_times.of(os.stat(path)) for path in member_paths])
+        try:
+            return manifest.pack(KIND, {_TIMES: times}, members)
+        except FormatError:  # the list may still fit without them
+            pass
+    return manifest.pack(KIND, {}, members)
+
+
 def move(path, target):
     """Give a file another name, also on another disk. Raises IOError, OSError."""
     try:
         durable.replace(path, target)
     except OSError:
         durable.write(target, lambda write_piece: copy(path, write_piece))
+        _try_time(target, file_times.of(os.stat(path)))
         durable.discard(path)
 
 
@@ -166,6 +180,16 @@ def unpack(path, folder, digest, limit=None):
             box.copy(name, stream.write)
         finally:
             stream.close()
+    for name, written in zip(sorted(box.members, key=text.to_bytes), box.facts.get(_TIMES, "").split()):
+        if file_times.seconds(written) < time.time():  # a wrong clock must not make a file new for ever
+            _try_time(os.path.join(folder, *name.split("/")), written)
+
+
+def _try_time(path, written):
+    try:
+        file_times.give(path, written)
+    except (OSError, OverflowError):  # not every disk can store every time
+        pass
 
 
 def _fits(parts, pattern):

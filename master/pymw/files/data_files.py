@@ -34,7 +34,7 @@ from weakref import WeakValueDictionary
 from pymw_packager import hashing, private_files
 from pymw_packager.files import PROGRAM_STARTS
 from pymw_packager.private_files import own_keys, secret_rules
-from pymw_worker.formats import bundle
+from pymw_worker.formats import bundle, file_times
 
 from pymw.errors import ArgumentError, FunctionError
 from pymw.files import listed_patterns
@@ -182,7 +182,7 @@ def read(files: Files) -> DataFiles:
             if listed_patterns.is_pattern(str(path)):
                 raise FunctionError(f"files holds the pattern {path}, which matches no file") from None
             raise _cannot_read(path, error) from error
-        times.append(f"{int(status.st_mtime)} {name}")
+        times.append(f"{file_times.of(status)} {name}")
         if is_executable:
             executables[name] = path
     if links:

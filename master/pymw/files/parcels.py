@@ -24,6 +24,7 @@ from typing import Any, NamedTuple
 from pymw_packager import hashing
 from pymw_packager.files import PROGRAM_STARTS
 from pymw_worker.files import parcels as worker
+from pymw_worker.formats import file_times
 
 from pymw.errors import ArgumentError
 from pymw.files import data_files
@@ -111,7 +112,7 @@ def _members(files: Mapping[str, Path], keeps_bytes: bool) -> dict[str, Content]
         members[str(number)] = Content(len(data), digest, read)
         has_permission = status.st_mode & stat.S_IXUSR and os.name != "nt"
         is_executable = bool(has_permission or data.startswith(PROGRAM_STARTS))
-        entry = f"{int(status.st_mtime)} {is_executable:d} {name}"
+        entry = f"{file_times.of(status)} {is_executable:d} {name}"
         entries.append(entry.encode("utf-8", "surrogateescape"))
     return {worker.LIST: in_memory(b"\0".join(entries)), **members}
 

@@ -10,7 +10,7 @@ import stat
 import sys
 
 from pymw_worker import errors, names, text
-from pymw_worker.formats import container
+from pymw_worker.formats import container, file_times
 from pymw_worker.system import durable
 
 NAME = "pymw_parcels"  # of this module in those pickles, which runs save; old_paths.py leads it here
@@ -48,13 +48,14 @@ def put(keys):
     for key in keys.split(" "):
         parcel, folder = _parcels[key]
         for number, entry in enumerate(parcel.read(LIST).split("\0".encode("ascii"))):
-            seconds, is_executable, name = entry.split(" ".encode("ascii"), 2)
+            time, is_executable, name = entry.split(" ".encode("ascii"), 2)
+            time = time.decode("ascii")
             path = _made_room_for(folder, name)
             if not os.path.lexists(path):
-                _write(parcel, str(number), path, int(is_executable), int(seconds))
-            elif not _is_worker():  # there, it is from before the task's last checkpoint
+                _write(parcel, str(number), path, int(is_executable), time)
+            elif not (_is_worker() and _has_time(path, time)):  # there, from before the last checkpoint
                 continue
-            _made.append((path, (parcel.members[str(number)].size, int(seconds))))
+            _made.append((path, (parcel.members[str(number)].size, os.path.getmtime(path))))
     _earlier[:] = [keys]
     if not _is_worker():  # a process of a pool would keep them until its next task
         _parcels.clear()
@@ -72,6 +73,14 @@ def remove():
                 os.remove(path)
         except EnvironmentError:  # the call has removed the file, or has left one in the folder
             pass
+
+
+def _has_time(path, time):
+    """Return whether a file has a time, as exactly as its disk can store it. FAT has steps of two seconds."""
+    if not os.path.exists(path):
+        return False
+    actual = os.path.getmtime(path)
+    return abs(actual - file_times.seconds(time)) < (0.01 if actual % 1 else 2)
 
 
 def _is_current(folder):
@@ -102,7 +111,7 @@ def _made_room_for(folder, name):
     return path
 
 
-def _write(parcel, member, path, is_executable, seconds):
+def _write(parcel, member, path, is_executable, time):
     """Write a file under a temporary name first: after a crash, a part of it must not pass for the whole."""
     temporary = os.path.join(os.path.dirname(path), ".pymw_part")
     stream = open(temporary, "wb")
@@ -115,7 +124,7 @@ def _write(parcel, member, path, is_executable, seconds):
         stream.close()
     if is_executable:
         os.chmod(temporary, os.stat(temporary).st_mode | stat.S_IXUSR)
-    os.utime(temporary, (seconds, seconds))
+    file_times.give(temporary, time)
     durable.rename(temporary, path)
 
 

@@ -7,7 +7,7 @@ import sys
 
 from pymw_worker import names, text
 from pymw_worker.errors import FormatError
-from pymw_worker.formats import container, manifest, member_names
+from pymw_worker.formats import container, file_times, manifest, member_names
 from pymw_worker.system import paths
 
 KIND = "bundle"
@@ -120,9 +120,9 @@ class Bundle(object):
             if path in written:
                 os.chmod(written[path], os.stat(written[path]).st_mode | stat.S_IXUSR)
         for line in written and self._lines(TIMES):
-            seconds, path = line.split(" ", 1)
+            time, path = line.split(" ", 1)
             if path in written:
-                os.utime(written[path], (int(seconds), int(seconds)))
+                file_times.give(written[path], time)
 
 
 def pack(

@@ -1,0 +1,39 @@
+"""Writes a file's time of last change as text, and gives it to another file: "1767225600.250000000".
+
+Stored bundles and parcels have whole seconds without a point.
+"""
+
+import os
+import re
+import sys
+
+from pymw_worker.errors import FormatError
+
+_SECOND = 1000 * 1000 * 1000  # nanoseconds
+_TIME = re.compile("(-?[0-9]{1,12})(?:\\.([0-9]{9}))?\\Z")
+
+
+def of(status):
+    """Return the text for a result of os.stat."""
+    nanoseconds = getattr(status, "st_mtime_ns", None) or int(status.st_mtime * _SECOND)
+    return "%d.%09d" % divmod(nanoseconds, _SECOND)
+
+
+def seconds(time):
+    """Return such a text as a float. Raises FormatError."""
+    return _nanoseconds(time) / float(_SECOND)
+
+
+def give(path, time):
+    """Set a file's time. Raises FormatError, OSError."""
+    if sys.version_info >= (3, 3):
+        os.utime(path, ns=(_nanoseconds(time),) * 2)  # novm
+    else:
+        os.utime(path, (seconds(time),) * 2)
+
+
+def _nanoseconds(time):
+    match = _TIME.match(time)
+    if not match:
+        raise FormatError("%r is not the time of a file" % (time[:40],))
+    return int(match.group(1)) * _SECOND + int(match.group(2) or 0)

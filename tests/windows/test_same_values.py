@@ -61,6 +61,12 @@ def write_other_text() -> list:
     Path("out/unpacked.txt").write_bytes(gzip.decompress(Path("out/packed.gz").read_bytes()))
     Path("out/packed.gz").unlink()  # it has a time in it
     seen = [isinstance(sys.__stderr__, io.TextIOWrapper)]
+    descriptor = os.open("out/raw.txt", os.O_RDWR | os.O_CREAT | os.O_TRUNC)
+    os.write(descriptor, b"one\n\x1atwo\n")
+    os.lseek(descriptor, 0, os.SEEK_SET)
+    seen += [os.read(descriptor, 99), os.fstat(descriptor).st_size]
+    os.close(descriptor)
+    Path("out/raw.txt").unlink()
     for mode in ("r+", "a+"):
         path = Path(f"out/{mode[0]}.txt")
         path.write_bytes(b"old\r\nolder\r\n")

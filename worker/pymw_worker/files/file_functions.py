@@ -114,6 +114,10 @@ class _Redirected(object):
         given = args
         if args:
             args = self._redirect(places, args)
+        if places.spellings is not None:
+            places.spellings.check(self._name, args, kwargs)
+        if places.is_unix_on_windows and self._name == "open" and self._module in ("os", os.name):
+            args, kwargs = _in_binary_mode(args, kwargs)
         try:
             result = self.original(*args, **kwargs)
         except EnvironmentError:
@@ -200,6 +204,19 @@ def _with_unix_line_ends(args, kwargs):
     if len(args) > _NEWLINE:
         return args[:_NEWLINE] + ("\n",) + args[_NEWLINE + 1 :], kwargs
     return args, dict(kwargs, newline="\n")
+
+
+def _in_binary_mode(args, kwargs):
+    """Return the arguments of os.open with O_BINARY, unless they ask for text.
+
+    Without it, os.write adds carriage returns on Windows, and os.read stops at the byte 26.
+    """
+    flags = (args[1:] or (kwargs.get("flags"),))[0]
+    if not isinstance(flags, int) or flags & os.O_TEXT:
+        return args, kwargs
+    if args[1:]:
+        return (args[0], flags | os.O_BINARY) + args[2:], kwargs
+    return args, dict(kwargs, flags=flags | os.O_BINARY)
 
 
 def _wrapped_again(stream):

@@ -85,6 +85,7 @@ class Places(object):
 
     Attributes:
         paths: The moved_paths.Paths; None under Python 2.
+        spellings: The call's Spellings where disks usually ignore case; otherwise None.
         is_unix_on_windows: Whether this is Windows, and the program's system is not.
     """
 
@@ -113,9 +114,10 @@ class Places(object):
         # A worker's process has one folder. Later, the program's code may have changed what tells of it.
         self._workers_folder = self.is_worker and quietly(current_folder)
         self._workers_surroundings = self.is_worker and _surroundings(self._homes[0], True)
-        self.watch = self.paths = None
+        self.watch = self.paths = self.spellings = None
         is_from_unix = bool(homes) and homes[0].startswith("/") and not homes[0].startswith("//")
         self.is_unix_on_windows = os.name == "nt" and text.PYTHON_3 and is_from_unix
+        self._may_merge_names = self.is_worker and is_from_unix and sys.platform in ("win32", "darwin")
 
     def load(self):
         """Put the files in place for loading the function, whose modules may read them; return `wrap`."""
@@ -207,6 +209,10 @@ class Places(object):
                 if name.startswith("../"):
                     self._placed.make_folder(os.path.normpath(os.path.join(folder, name)))
             self.watch = self._new_watch()
+            if self._may_merge_names:
+                from pymw_worker.files.spellings import Spellings
+
+                self.spellings = Spellings(folder)
             self._replacements.install(bool(self._roots or self._outputs))
             if self.is_unix_on_windows:  # or the csv module, for one, would write empty rows
                 self._replacements.end_lines_as_unix()

@@ -171,8 +171,6 @@ def read(files: Files) -> DataFiles:
             if status.st_size >= LARGE or is_cached:
                 large[name] = LargeFile(name, path.absolute(), status.st_size, sha256(path))
                 is_executable = _is_program(path)
-                if not is_executable:
-                    continue
             elif spool is None:
                 contents[name] = path.read_bytes()
             else:

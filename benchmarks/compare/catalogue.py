@@ -46,7 +46,5 @@ NEEDED_COSTS = {
     "checkpoints_with_files": NeededCost(
         "1.9.0", "any of the task's files may have changed, and must be synced"
     ),
-    "defaultdict_graph": NeededCost("1.9.0", "reading a missing key changes a defaultdict"),
-    "helper_fills_list": NeededCost("1.9.0", "the list that a helper changes may be part of a global table"),
     "run_with_files": NeededCost("1.9.0", "each file must be on the disk before the run counts its call"),
 }

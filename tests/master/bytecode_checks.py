@@ -1,13 +1,15 @@
-"""Checks that the analyses of bytecode understand the Python that runs this file.
+"""Checks that the analyses of bytecode, and the comparison of containers, understand this Python.
 
 tests/test_pythons.py runs it under each Python that PyMW admits, so it needs no pytest.
 """
 
 import dis
+import itertools
 from types import CodeType
 
-from pymw.programs.graph import opcodes, read_only, write_targets
+from pymw.programs.graph import opcodes
 from pymw.programs.graph.names import names_of
+from pymw_worker.task_process.elements import Elements
 
 # Pythons differ in how they load each of these.
 CONSTANTS = [
@@ -44,18 +46,11 @@ CACHES = [
 ]
 WRITES = ["T[x] = {}", "T[:] = [{}]", "T[x:] = [{}]", "T[x] += {}", "T.append({})", "y = T; y += [{}]"]
 WRITES += ["for row in T: row[0] = {}", "T.insert(0, x, key={})", "T.append(*x, {})"]
-LOCAL_WRITES = ["rows = []; rows.append({}); return T[x]", "rows = [{}]\n for y in T: rows[0] = T[y]"]
-LOOKUPS = ["return sum(y for y in T)", "return sum(x + y for y in T)", "return [x + y for y in T]"]
-ESCAPES = ["return (lambda rows: rows.pop())(T)", "return (lambda rows: rows.pop(x))(T)"]
 
 
 def compiled(body):
     module = compile(f"def f(x):\n {body}", "case", "exec")
     return next(constant for constant in module.co_consts if isinstance(constant, CodeType))
-
-
-def has_only_local_writes(code):
-    return write_targets.are_new(code, frozenset(), write_targets.Assumptions(True, True, True))
 
 
 def with_constants(bodies):
@@ -75,23 +70,29 @@ def problems():
         if "sign" not in names_of(compiled(body)).tested:
             yield f"not taken for a cache: {body}"
     for body in with_constants(WRITES):
-        code = compiled(body)
-        if not names_of(code).may_write or has_only_local_writes(code):
-            yield f"excused: {body}"
-        if "T" not in read_only.exposed_names(code) and not body.startswith("for"):  # T's items are immutable
-            yield f"taken for a lookup: {body}"
-    for body in with_constants(LOCAL_WRITES):
-        code = compiled(body)
-        if not has_only_local_writes(code) or "T" in read_only.exposed_names(code):
-            yield f"not excused: {body}"
+        if not names_of(compiled(body)).may_write:
+            yield f"no write is seen: {body}"
 
 
-def problems_with_lookups():
-    for body in LOOKUPS + ESCAPES:
-        if ("T" in read_only.exposed_names(compiled(body))) != (body in ESCAPES):
-            yield f"a lookup and another use are confused: {body}"
+def problems_with_elements():
+    """Yield the changes that the quick comparison of containers misses. Each Python lists them in its way."""
+
+    class Point:
+        def __init__(self):
+            self.x = 1
+
+    changes = ["d['y'] = d.pop('x')", "d['x'] = 1.0", "d.clear()", "d[0] = 0"]
+    for change in changes:
+        for size, is_of_instance in itertools.product([0, 1000], [False, True]):
+            point = Point()
+            d = vars(point) if is_of_instance else {"x": 1}
+            elements = Elements([d, list(range(size))], [])
+            was_same = elements.are_same()
+            exec(change, {"d": d})
+            if not was_same or elements.are_same():
+                yield f"not found: {change}"
 
 
 if __name__ == "__main__":
-    found = [*problems(), *problems_with_lookups()]
+    found = [*problems(), *problems_with_elements()]
     assert not found, "\n".join(found)

@@ -11,7 +11,8 @@ import pymw
 import pytest
 from pymw.dispatching.pool_findings import PoolFindings
 from pymw.executor.initargs import FirstValues
-from pymw_worker.task_process import findings, pool_state, task_changes
+from pymw_worker.task_api.series import Series
+from pymw_worker.task_process import findings, pool_state
 
 from tests.support.soak import more
 
@@ -126,14 +127,14 @@ def test_a_draw_is_reported_before_its_job_ends_because_the_value_may_leave_soon
     initializer = {pool_state.PENDING: [None], "initialize_once": lambda: generator.seed(42)}
     state = types.SimpleNamespace(homes={"initializer": initializer}, changes=None, describe=str)
     process = pool_state.PoolProcess(state, "initializer", ())
-    task_changes.begin_series()
+    series = Series(None, None)
     try:
         process.before_call()
         generator.random()
         process.after_call()
         assert pool_state.DRAW in "".join(reported)
     finally:
-        task_changes.end_series()
+        series.close()
 
 
 CHANGING = """

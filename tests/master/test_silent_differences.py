@@ -279,9 +279,9 @@ import pymw, lab
 def task():
     lab.HISTORY.extend([n] for n in range(5000))
 def count():
-    from pymw_worker.task_process import task_changes
-    note = task_changes.Contents._note_all
-    task_changes.Contents._note_all = lambda self, values: print("read") or note(self, values)
+    from pymw_worker.task_process import contents
+    note = contents.Contents._note_all
+    contents.Contents._note_all = lambda self, values: print("read") or note(self, values)
 with pymw.Master(max_workers=1) as master:
     master.submit(count).result()
     for _ in range(30):

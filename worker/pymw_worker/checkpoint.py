@@ -20,7 +20,7 @@ from pymw_worker.boinc import init_data
 from pymw_worker.errors import FormatError, Unreadable
 from pymw_worker.formats import container, outcome
 from pymw_worker.system import durable
-from pymw_worker.task_api import reports, save_timer, saving_cost, task_files
+from pymw_worker.task_api import reports, save_timer, saving_cost, series, task_files
 
 PERIOD = 60.0  # seconds between two checkpoints: the clients' default
 COST = 20  # `every` waits for at least this many times the duration of the last `save`
@@ -54,6 +54,7 @@ def save(state, name=""):
     path = _path()
     if not path:
         return
+    series.before_effect()  # now, so that the checkpoint has all earlier calls
     began = time.time()
     timer = save_timer.SaveTimer()
     try:

@@ -8,6 +8,7 @@ from functools import partial
 from types import FunctionType
 from typing import Any
 
+from pymw_worker.task_api import saving_cost
 from pymw_worker.task_process import call_checks, findings
 
 from pymw.dispatching import cost_notes
@@ -101,8 +102,8 @@ class TaskFindings:
         for finding, name in reports:
             if finding in _MESSAGES:
                 self._warn(_MESSAGES[finding], function_name, name, function)
-            elif finding in cost_notes.NOTES:
-                self._costs.take(finding, function_name, name)
+            elif finding == saving_cost.FINDING:
+                self._costs.take(function_name, name)
             elif finding == call_checks.REFUSED_SETTING and (setting := _SETTING.match(name)):
                 self._warn_of_setting(setting[0])
         for difference in self.of_pool.take(function_name, reports):

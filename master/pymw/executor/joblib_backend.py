@@ -32,7 +32,6 @@ from pymw.interfaces import registry
 from pymw.interfaces.multicore import MulticoreInterface
 from pymw.programs import joblib_batches
 from pymw.programs.graph.traversal import take_snapshot
-from pymw.programs.notices import ReplacedPool
 from pymw.programs.user_function import UserFunction
 from pymw.system.thread_state import Origin
 
@@ -53,7 +52,7 @@ class WorkerDied(broken_pool.WorkerDied, TerminatedWorkerError):  # type: ignore
 class _Pool(Executor):
     """An Executor for joblib's batches, whose processes get more environment variables."""
 
-    _replaced_pool = ReplacedPool.LOKY
+    _is_for_joblib = True
 
     def __init__(self, workers: int | None, variables: dict[str, str], options: dict[str, Any]) -> None:
         super().__init__(workers, **options)

@@ -22,10 +22,10 @@ from pymw.interfaces import cores, registry
 from pymw.interfaces.multicore import MulticoreInterface
 from pymw.maps.mapping import Map
 from pymw.master import Master
+from pymw.programs import what_stays
 from pymw.programs.bundles.several_calls import SeveralCalls
 from pymw.programs.command import Command
 from pymw.programs.graph.call_arguments import are_atoms
-from pymw.programs.notices import ReplacedPool
 from pymw.programs.user_function import UserFunction
 from pymw.system import program_end, unread
 from pymw.tasks import checks, ending, unknown_options
@@ -110,7 +110,7 @@ class Executor(Master, ProcessPoolExecutor):
     # Libraries such as adaptive accept only a ProcessPoolExecutor. Master replaces all of its methods.
 
     _collects = True
-    _replaced_pool = ReplacedPool.STANDARD
+    _is_for_joblib = False
     _replaces_forks = False  # ProcessPoolExecutor refuses to
 
     def __init__(
@@ -151,13 +151,13 @@ class Executor(Master, ProcessPoolExecutor):
         self._dispatcher.printed = None  # a pool shows its tasks' output as the program's own
         self._replaces_processes = max_tasks_per_child is not None
         self._job_initializer: JobInitializer | None = None
+        self._describe_pool(initializer is not None, max_workers)
         if isinstance(self._interface, MulticoreInterface):
             workers = self._functions.workers
             self._interface.be_process_pool(mp_context, initializer, initargs, max_tasks_per_child, workers)
         else:
             self._dispatcher.shows_output = not self._interface.in_process
             self._prepare_jobs(initializer, initargs, max_tasks_per_child)
-        self._describe_pool(initializer is not None, max_workers)
         if callers := replaced_for.get():
             self._keep_processes_by_default()
             self._stand_for_pool_of(callers, mp_context)
@@ -177,13 +177,17 @@ class Executor(Master, ProcessPoolExecutor):
     def _describe_pool(self, has_initializer: bool, max_workers: int | None) -> None:
         """Say which of the changes that tasks make are meant to stay in their processes."""
         workers = self._functions.workers
-        workers.replaces = self._replaced_pool
         if isinstance(self._interface, MulticoreInterface):
-            is_single = self._interface.num_workers == 1
+            has_one_process = self._interface.num_workers == 1
         else:  # with a limit on its tasks, the replaced pool would start afresh, too
-            is_single = workers.restarts_pool and max_workers == 1 and not self._replaces_processes
-        self._dispatcher.findings.of_pool.has_one_process = is_single
-        workers.keeps_changes = has_initializer or (is_single and workers.replaces is ReplacedPool.STANDARD)
+            has_one_process = max_workers == 1 and not (workers.is_local or self._replaces_processes)
+        workers.what_stays = what_stays.in_place_of_pool(
+            is_joblib=self._is_for_joblib,
+            has_initializer=has_initializer,
+            has_one_process=has_one_process,
+            is_local=workers.is_local,
+        )
+        self._dispatcher.findings.of_pool.has_one_process = workers.what_stays.has_one_process
 
     def _keep_processes_by_default(self) -> None:
         """Let calls share processes, as libraries expect of a pool. Otherwise each repeats their imports."""

@@ -15,13 +15,13 @@ import os
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
-from enum import Enum, auto
 from functools import cached_property
 from types import CodeType
 from typing import Any
 
 from pymw_packager import process_environment
 
+from pymw.programs.what_stays import WhatStays
 from pymw.system import current_folder, doubts
 
 _WORD = re.compile(r"[A-Z]+(?![a-z])|[A-Z]?[a-z]+")
@@ -47,14 +47,6 @@ class _Environment:
         return sorted(self._ever_changed)
 
 
-class ReplacedPool(Enum):
-    """The pool in whose place a master runs. What that pool does as well needs no warning."""
-
-    NONE = auto()
-    STANDARD = auto()  # a process keeps whatever tasks change
-    LOKY = auto()  # a process keeps what tasks change in imported modules
-
-
 @dataclass
 class Workers:
     """The workers of one master.
@@ -66,8 +58,7 @@ class Workers:
         gets_blobs: Whether large data and a partial's values reach them beside the bundle.
         gets_environment: Whether they follow the program's changes of environment variables.
         shares_disk: Whether they run tasks in the program's Python, as the option shared_disk asks.
-        replaces: The pool that the program was written for.
-        keeps_changes: Whether a process keeps all that tasks change, as after an initializer.
+        what_stays: What becomes of the changes that calls make in their processes.
         inherited: The objects that they share with the program as its forks, by id.
         forked_by: The code that has asked for a pool of forks, which they are not; see settings/forked.py.
         latest_blobs: Those of the latest bundle. They stay, so that the next round need not hash them again.
@@ -81,8 +72,7 @@ class Workers:
     gets_blobs: bool = False
     gets_environment: bool = False
     shares_disk: bool = False
-    replaces: ReplacedPool = ReplacedPool.NONE
-    keeps_changes: bool = False
+    what_stays: WhatStays = field(default_factory=WhatStays)
     inherited: Mapping[int, Any] = field(default_factory=dict)
     forked_by: Mapping[CodeType, str] = field(default_factory=dict)
     latest_blobs: tuple[object, ...] = ()
@@ -115,11 +105,6 @@ class Workers:
     def is_rehearsal(self) -> bool:
         """Whether they are the volunteers' worker on this computer."""
         return self.gets_environment and not self.sees_program
-
-    @property
-    def restarts_pool(self) -> bool:
-        """Whether they start new processes where the replaced pool would continue with its own."""
-        return self.replaces is not ReplacedPool.NONE and not self.is_local
 
     def folder(self) -> str | None:
         """Return the folder for their tasks, which is the program's current one; None for their own."""

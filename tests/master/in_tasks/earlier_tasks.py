@@ -125,6 +125,7 @@ IN_LIBRARIES = [
     ("BIG = -numpy.arange(300_001.0)", "numpy.median(BIG, overwrite_input=True)", "BIG[0]"),
     ("import random; BIG = list(range(20_000))", "random.Random(1).shuffle(BIG)", "BIG[0]"),
     ("BIG = iter(list(range(20_000)))", "max(BIG)", "BIG.__length_hint__()"),
+    ("BIG = collections.Counter(range(20_000))", "BIG.subtract([0])", "BIG[0]"),
 ]
 SEEN = {}
 total = 0
@@ -212,12 +213,7 @@ def check_in_libraries():
     for definitions, change, read in IN_LIBRARIES:
         function = function_for(definitions, f"return {read}, _ == 5 and {change}", is_imported=False)
         values, messages = calls_of(function, range(8))
-        assert values[-1] == values[0] and not messages, (change, values, messages)
-    body = "return BIG[0], _ == 5 and BIG.subtract([0])"
-    without_sign = function_for("BIG = collections.Counter(range(20_000))", body, is_imported=False)
-    values, messages = calls_of(without_sign, range(8))
-    assert values[-1] == values[0] or ".BIG, which an earlier task" in messages[0], values
-    assert calls_of(without_sign, range(8))[0][-1] == values[0]  # now the process knows better
+        assert len({seen for seen, _ in values}) == 1 and not messages, (change, values, messages)
 
 
 pool = sys.argv[1]

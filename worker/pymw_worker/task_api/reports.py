@@ -10,6 +10,7 @@ import sys
 
 from pymw_worker import names, old_paths, text
 from pymw_worker.system import durable
+from pymw_worker.task_api import series
 
 __name__ = old_paths.name_in_pickles(__name__)
 
@@ -40,6 +41,7 @@ def report(value):
     """
     reporter = current()
     if reporter is not None:
+        series.before_effect()
         reporter.add(value)
 
 

@@ -21,6 +21,8 @@ import time
 import types
 import weakref
 
+from pymw_worker.task_api import series
+
 try:
     from _thread import _local  # novm
 except ImportError:
@@ -535,8 +537,10 @@ def report(finding, name):
     line = "%s%s %s\n" % (REPORT, finding, name)
     findings = sys.modules.get("pymw_worker.task_process.findings")
     if findings is not None:
-        save = findings.of_files if finding in PROVEN else findings.of_process
-        save([line])
+        if finding in PROVEN:  # it belongs to this call, which may be dropped, or reported after earlier ones
+            series.hold(lambda: findings.of_files([line]))
+        else:
+            findings.of_process([line])
         return
     try:  # a process that the task has started lacks that module
         os.write(2, line.encode("utf-8", "backslashreplace"))

@@ -55,14 +55,21 @@ class Marks(object):
 
     def end(self, position, traceback):
         """Mark the end of a call; return whether the job may continue."""
+        return self.write_end(self.measure(position, traceback))
+
+    def measure(self, position, traceback):
+        """Return the marks of the call that has just ended; None if it was unfit to share its job."""
         elapsed = _microseconds(_clock() - self._began)
         earlier_cpu, self._cpu = self._cpu, _cpu_seconds()
         cpu = _microseconds(self._cpu - earlier_cpu)
         if self._fitness and not self._fitness.holds():
-            return False
+            return None
         _flush(self._c_libraries)
-        is_marked = self._write(_trace_marks(traceback), _mark(END, "%d %d %d" % (position, elapsed, cpu)))
-        return is_marked or not self._fitness
+        return _trace_marks(traceback), _mark(END, "%d %d %d" % (position, elapsed, cpu))
+
+    def write_end(self, marks):
+        """Write what `measure` has returned; return whether the job may continue."""
+        return marks is not None and (self._write(*marks) or not self._fitness)
 
     def _write(self, for_stderr, for_both):
         """Return False if a call has closed a stream, or led it into a file, which marks would spoil."""

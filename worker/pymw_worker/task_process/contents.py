@@ -12,14 +12,16 @@ such as arrays, are compared by a checksum of their pickle. The attributes that 
 
 import binascii
 import collections
+import functools
 import gc
-import itertools
 import operator
+import os
 import pickle
 import sys
 import types
 
 from pymw_worker.pickling import added_attributes
+from pymw_worker.task_process.elements import Elements
 
 # The kinds of change:
 FILLED = "filled"  # a cache has got a value
@@ -30,11 +32,18 @@ KEYS = "[]"  # follows the name of a cache in which the task looks up keys
 ABSENT = object()  # the value of a name or key that is not there
 
 _ATOMS = frozenset([type(None), bool, int, float, complex, str, type("".encode("ascii"))])
+# Libraries' values that never change, by module. A table may have thousands, and their pickles are slow.
+_OF_LIBRARIES = {
+    "datetime": "date datetime time timedelta",
+    "decimal": "Decimal",
+    "numpy": "bool_ int8 int16 int32 int64 uint8 uint16 uint32 uint64 float16 float32 float64 str_",
+}
 _SENT_BY_NAME = (type, types.ModuleType, types.CodeType)
 _SEQUENCES = (list, set, collections.deque)
 # Python 2.6 has neither.
 _CONTAINERS_WITH_ATTRIBUTES = [getattr(collections, name, None) for name in ("Counter", "OrderedDict")]
 _LARGE_ARRAY = 1 << 20  # bytes
+_SMALL_ARRAY = 1 << 12  # bytes; a table may have thousands, which are compared without a pickle
 _MAX_ROUGHLY = 200000  # elements of containers that a rough comparison copies
 # The last byte of an entry of pagemap has the bits 0x80 (in memory), 0x40 (in swap) and 0x20 (of a file).
 _FLAGS_OF_FILE_PAGES = [flags for flags in range(256) if flags & 0x20 or not flags & 0xC0]
@@ -64,53 +73,44 @@ class Contents(object):
 
     def __init__(self, named_values, own_modules, reads_large_arrays, is_rough=False):
         self._own_modules = own_modules
+        self._atoms = _loaded_atoms(own_modules)
         self._reads_large_arrays = reads_large_arrays
         self._room = _MAX_ROUGHLY if is_rough else None
         self._attributes = {} if is_rough else None  # see _Checksum
         self._containers = []  # (name, container, its copy)
-        self._views = []  # what iterates over the containers as they are now
-        self._copies = []  # the same for their copies
+        self._plain = []  # the arguments of Elements
+        self._views = []
         self._library_objects = []
+        self._small_arrays = []
+        self._array_type = getattr(sys.modules.get("numpy"), "ndarray", None)
         self._added = {}  # by id: an object whose pickle omits added attributes, and these attributes
         checksum_size = self._note_all(list(named_values))
-        self._lengths = list(map(len, self._copies))
-        self.size = len(self._views) + sum(self._lengths) + checksum_size
+        self._elements = Elements(self._plain, self._views)
+        self._of_small_arrays = self._digest_of_small_arrays()
+        self.size = self._elements.size + checksum_size + 10 * len(self._small_arrays)
 
     def changes(self, caches):
         """Return the kinds of the changes since, given the names of the task's caches."""
         kinds = set()
-        if not self._has_same_elements():
+        if not self._elements.are_same():
             for name, container, copy in self._containers:
                 kinds.update(_changes_of(name, container, copy, caches))
         if self._library_objects:
             checksum = _Checksum(self._reads_large_arrays, self._attributes, False).of(self._library_objects)
             if checksum != self._checksum:
                 kinds.add(OVERWRITTEN)
+        if self._small_arrays and self._digest_of_small_arrays() != self._of_small_arrays:
+            kinds.add(OVERWRITTEN)
         for obj, before in self._added.values():
             now = _attributes_to_compare(obj)
             if now or before:
                 kinds.update(_changes_of_dictionary(None, now, before, caches))
         return kinds
 
-    def filled_attributes(self):
-        """Return the name and value of each attribute that was empty or missing, and has got a value."""
-        pairs = [(now, before) for name, now, before in self._containers if name is None]
-        pairs += [(_attributes_to_compare(obj), before) for obj, before in self._added.values()]
-        filled = []
-        for now, before in pairs:
-            if type(now) is not dict:
-                continue
-            for name, value in now.items():
-                old_value = before.get(name, ABSENT)
-                if value is not old_value and kind_of_assignment(name, old_value, ()) == ADDED:
-                    filled.append((name, value))
-        return filled
-
-    def _has_same_elements(self):
-        if list(map(len, self._views)) != self._lengths:
-            return False
-        flatten = itertools.chain.from_iterable  # novm
-        return all(map(operator.is_, flatten(self._views), flatten(self._copies)))
+    def _digest_of_small_arrays(self):
+        arrays = self._small_arrays
+        contents = map(operator.methodcaller("tobytes"), arrays)  # novm
+        return list(map(binascii.crc32, contents)), list(map(operator.attrgetter("shape"), arrays))
 
     def _note_all(self, named_values):
         """Note the values and the checksum of their libraries' objects; return the size of that checksum.
@@ -152,17 +152,26 @@ class Contents(object):
             name, obj = waiting.pop()
             if id(obj) not in seen:
                 seen.add(id(obj))
-                waiting.extend([part for part in self._note(name, obj) if type(part[1]) not in _ATOMS])
+                waiting.extend([part for part in self._note(name, obj) if type(part[1]) not in self._atoms])
 
     def _note(self, name, obj):
         """Note one object, and return its parts with their names."""
         kind = type(obj)
-        if kind in _ATOMS or issubclass(kind, _SENT_BY_NAME):
+        if kind is list and self._room is None:  # the usual cases, of which there may be millions
+            return self._note_sequence(name, obj)
+        if kind is dict and self._room is None:
+            return self._note_dictionary(name, obj)
+        if kind in self._atoms or issubclass(kind, _SENT_BY_NAME):
+            return []
+        if kind is self._array_type and obj.nbytes <= _SMALL_ARRAY and not obj.dtype.hasobject:
+            self._small_arrays.append(obj)
             return []
         if kind is types.FunctionType:
             return self._parts_of_function(obj)
         if kind is types.MethodType:
             return [(name, obj.__self__)]
+        if kind is functools.partial:
+            return [(None, part) for part in (obj.func, obj.args, obj.keywords, vars(obj))]
         if issubclass(kind, (dict, tuple, frozenset) + _SEQUENCES) and not self._has_room_for(obj):
             return []
         is_own = kind.__module__ in self._own_modules or kind is types.SimpleNamespace  # novm
@@ -212,14 +221,17 @@ class Contents(object):
         return parts
 
     def _note_dictionary(self, name, dictionary):
-        base = _base_of(dictionary)
-        copy = dict(base.items(dictionary))
+        if type(dictionary) is dict:
+            copy = dictionary.copy()
+            self._plain.append(dictionary)
+        else:
+            base = _base_of(dictionary)
+            copy = dict(base.items(dictionary))
+            self._views += [base.keys(dictionary), base.values(dictionary)]
         self._containers.append((name, dictionary, copy))
-        self._views += [base.keys(dictionary), base.values(dictionary)]
-        self._copies += [copy.keys(), copy.values()]
-        own_kinds = [kind for kind in set(map(type, copy)) if kind.__module__ in self._own_modules]
-        if not own_kinds:
+        if self._atoms.issuperset(map(type, copy)):
             return copy.items()
+        own_kinds = [kind for kind in set(map(type, copy)) if kind.__module__ in self._own_modules]
         # A key may have attributes that its hash ignores, as the node of a graph does.
         own_keys = [(None, key) for key in copy if type(key) in own_kinds]
         return list(copy.items()) + own_keys
@@ -227,11 +239,28 @@ class Contents(object):
     def _note_sequence(self, name, sequence):
         copy = list(sequence)
         self._containers.append((name, sequence, copy))
-        self._views.append(sequence)
-        self._copies.append(copy)
-        if _ATOMS.issuperset(map(type, copy)):  # quick for a million numbers
+        if type(sequence) in (list, set):
+            self._plain.append(sequence)
+        else:
+            self._views.append(sequence)
+        if self._atoms.issuperset(map(type, copy)):  # quick for a million numbers
             return []
         return [(None, element) for element in copy]
+
+
+def _loaded_atoms(own_modules):
+    """Return the types whose instances cannot change."""
+    atoms = set(_ATOMS)
+    for module_name, names in _OF_LIBRARIES.items():
+        if module_name in sys.modules and module_name not in own_modules:
+            variables = vars(sys.modules[module_name])
+            # A call may have replaced one, as freezegun does.
+            atoms.update([kind for kind in map(variables.get, names.split()) if _has_no_attributes(kind)])
+    return atoms
+
+
+def _has_no_attributes(kind):
+    return isinstance(kind, type) and not kind.__dictoffset__
 
 
 class _Slots(object):
@@ -378,10 +407,16 @@ class _Checksum(object):
         if is_in_file or is_too_large or not array.flags.writeable:
             return None
         elements = sys.modules["numpy"].asarray(array).ravel("K")
-        self.size += elements.nbytes // 64
         if elements.nbytes >= _LARGE_ARRAY and _is_as_in_file(elements):
+            self.size += elements.nbytes // 1024
             return None, getattr(array, "_mask", None)
+        self.size += elements.nbytes // 64
         return binascii.crc32(elements.view("u1")), getattr(array, "_mask", None)
+
+
+def can_see_written_pages():
+    """Return whether comparing an array that maps a file does not have to read it."""
+    return sys.byteorder == "little" and os.access("/proc/self/pagemap", os.R_OK)
 
 
 def _is_as_in_file(elements):

@@ -15,7 +15,8 @@ import pickle
 import sys
 import time
 
-from pymw_worker.task_process import call_checks, task_changes
+from pymw_worker.task_api import series
+from pymw_worker.task_process import call_checks
 
 # The findings. The first three are followed by a token that is unique to the process, and then by:
 START = "pool-start"  # the variables that its calls may read
@@ -101,7 +102,7 @@ class PoolProcess(object):
         if not self._seeded:
             return
         is_too_soon = 0 <= time.time() - self._compared < self._pause
-        if not (is_too_soon and task_changes.postpone(self)):
+        if not (is_too_soon and series.postpone(self)):
             self.after_series()
 
     def after_series(self):

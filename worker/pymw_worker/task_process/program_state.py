@@ -11,7 +11,7 @@ State has the variables in groups: each group is one pickle, and no two share an
 arguments too, refer to named functions and classes by their names. A group is loaded
 
 * once for its function, or, if it belongs to the program's modules, once for each state of these;
-* for each call, if the called object is in it, or if the last call has changed it (task_changes.py);
+* for each call, if it has the called object and is small, or if a call has changed it (task_changes.py);
 * with a call's arguments, if they share an object with it.
 
 A variable is (module_name, path, name). The path leads from the module to the class, function or cell that
@@ -115,7 +115,7 @@ class State(object):
         self.context = {}  # the program's values of context variables
         self.settings = library_settings.Settings(settings, early_settings, later_packages)
         self.checks = call_checks.FunctionChecks()  # call_checks.with_checks may replace them
-        self.changes = None  # task_changes.with_plan sets it, if calls can change any variable
+        self.changes = None  # task_changes.with_plan sets it
         self.pool = None  # pool_state.with_pool sets it, if this process stands for one of a pool
         self.imported_names, self._token, token_of_rest = modules
         self._submodules, self._importable_by_value = imports
@@ -316,6 +316,8 @@ class State(object):
     def reader_of(self, variable):
         """Return a function such as `dict.get`, and the name by which it reads a variable."""
         module_name, path, name = variable
+        if variable == CALLED:
+            return vars(self).get, "_function"
         if not path:
             return self.namespace_of(module_name, path).get, name
         owner = self._find_owner(module_name, path)
@@ -361,17 +363,22 @@ class State(object):
             changes.before_call()
         tracer = _current_tracer()
         checks_of_call = ()
+        waiting = None
         try:
             function = self._prepare_call()
             if self.pool is not None:
                 self.pool.before_call()
             if changes is not None:
-                changes.note_process()
+                waiting = changes.note_process()
             checks_of_call = self.checks.before_call()
+            if waiting is not None:
+                waiting.enter_function()
             return function(*args, **kwargs)
         finally:
             if _current_tracer() is not tracer:  # the function's own would see, and disturb, the checks
                 sys.settrace(tracer)
+            if waiting is not None:
+                waiting.leave_function()
             self.checks.after_call(checks_of_call, self._checked_names)
             if changes is not None:
                 changes.after_call()
@@ -381,18 +388,22 @@ class State(object):
     def _prepare_call(self):
         """Put in place what each call gets anew, and return the function."""
         group = self._group_for_each_call
-        # Otherwise the arguments have brought it.
-        if group is not None and vars(_here).pop("carried", None) is not self:
-            if self.changes is not None:
-                self.changes.free_called_object(group)
-            self.load(group)
-        function = self._function if group is None else _here.function
+        function = self._function if group is None else self._unused_function(group)
         for name in self._importable_by_value:
             _show(name, self.homes[name])
         for variable in self.context:
             variable.set(self.context[variable])
         self.settings.put_all()
         return function
+
+    def _unused_function(self, group):
+        """Return a called object that no call has changed."""
+        is_carried = vars(_here).pop("carried", None) is self  # the arguments have brought it
+        if self.changes is not None and self.changes.keeps_called_object(is_carried):
+            return self._function
+        if not is_carried:
+            self.load(group)
+        return _here.function
 
 
 class _Imported(object):

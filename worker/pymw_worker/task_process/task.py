@@ -148,13 +148,15 @@ def _run(load, bundle_path, arguments_path, slot, folder, worker_options):
         load: a function like function.load_next.
         worker_options: the job's WorkerOptions; None if they have not been read.
     """
-    from pymw_worker.task_api import reports
+    from pymw_worker.task_api import reports, series
 
     try:
         # First, because a function that is loaded counts each file outside its slot as one that it lacks.
         worker_options = worker_options or arguments.read_options(arguments_path)
         disk_use.begin_job(worker_options, slot, folder)
         isolation.begin_job(slot)
+        if worker_options.network or names.UNCONFINED_VARIABLE in os.environ:
+            series.expect_unseen_effects()
         called, args, kwargs = load(bundle_path, arguments_path, folder)
         reports.begin(worker_options.live and slot)
     except MemoryError:

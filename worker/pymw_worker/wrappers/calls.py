@@ -12,9 +12,9 @@ import sys
 import time
 
 from pymw_worker import checkpoint, errors, names, text
-from pymw_worker.formats import outcome
+from pymw_worker.formats.outcome import KILLED
 from pymw_worker.pickling import values
-from pymw_worker.task_api import progress_file, reports
+from pymw_worker.task_api import progress_file, reports, series
 
 PAUSE = 30.0  # seconds between two checkpoints, at least
 COST = 20  # and at least this many times the duration of the last one
@@ -73,21 +73,17 @@ class Calls(object):
             If the project makes use of `in_parts`, the position of the first call that was made comes before
             the values, so that a reader which does not know of it refuses the result.
         """
-        task_changes = sys.modules.get("pymw_worker.task_process.task_changes")  # if the function has a State
         ended = _Ended(calls, seconds, in_parts)
         call_checks = None if in_parts else sys.modules.get(_CALL_CHECKS)  # parts would leave unchecked
         if call_checks is not None:
             call_checks.begin_sharing()
-        if task_changes is not None:
-            task_changes.begin_series()
         try:
-            return self._call_all(ended, stops, survives, self._marks(ended, len(calls), are_submits))
+            marks = self._marks(ended, len(calls), are_submits)
+            return _Job(self, calls, ended, marks, stops, survives).run()
         finally:
             ended.close()
             if call_checks is not None:
                 call_checks.end_sharing()
-            if task_changes is not None:
-                task_changes.end_series()
 
     def _marks(self, ended, count, are_submits):
         """Return the Marks of task_process/call_ends.py; None if the calls get no records of their own."""
@@ -98,45 +94,150 @@ class Calls(object):
 
         return Marks(slot, ended.first + len(ended.values), count, are_submits)
 
-    def _call_all(self, ended, stops, survives, marks):
-        function, getpid, process = self.function, os.getpid, os.getpid()
-        returned = ended.values
-        marker = _CallMarker()
-        lookups = sys.modules.get(_LOOKUPS) if self._has_separate_tasks else None
-        for call in ended.next_calls():
-            number = ended.first + len(returned) + 1
-            if marks:
-                marks.begin()
-            if number in marker.crashes:
-                ended.crash(*marker.crashes[number])
-                if marks:
-                    marks.end(number - 1, ended.last_trace)
-                continue
-            marker.set(number, survives and ended.may_go_on())
-            earlier_lookups = lookups and lookups.count()
+
+class _Outcome(object):
+    """How one call has ended.
+
+    Attributes:
+        pickle: Of its value, if that has been pickled.
+        failure: If it has failed: its entry in the failures that Calls returns.
+        trace: Its traceback, if it has failed.
+        marks: What Marks.measure has returned for it.
+    """
+
+    value = pickle = failure = trace = marks = None
+
+
+class _Job(object):
+    """Makes the calls that have not ended. The arguments are a Calls, and those of its call."""
+
+    def __init__(self, wrapper, calls, ended, marks, stops, survives):
+        self._function = wrapper.function
+        self._is_sent = wrapper._is_sent
+        self._has_separate_tasks = wrapper._has_separate_tasks
+        self._calls = calls
+        self._ended = ended
+        self._marks = marks
+        self._stops = stops
+        self._survives = survives
+        self._lookups = sys.modules.get(_LOOKUPS) if self._has_separate_tasks else None
+        self._getpid = os.getpid
+        self._process = os.getpid()
+        self._marker = _CallMarker()
+        self._series = series.Series(self._attempt, self._accept)
+
+    def run(self):
+        """Return what Calls does."""
+        ended, make, last = self._ended, self._series.make, len(self._calls) - 1
+        try:
+            ended.write_journal()
+            position = ended.position()
+            while position <= last and ended.may_begin_call() and make(position, position == last):
+                position += 1
+            if self._getpid() != self._process:
+                return None
+            self._series.settle()
+        finally:
+            self._series.close()
+        self._marker.close()
+        return ended.result(self._series.closing_seconds)
+
+    def _attempt(self, position):
+        """Make one call, and return its _Outcome; None in a fork that the function has made."""
+        ended, marks, outcome = self._ended, self._marks, _Outcome()
+        ended.begin_call(position)
+        if marks:
+            marks.begin()
+        if position + 1 in self._marker.crashes:
+            description, is_kill = self._marker.crashes[position + 1]
+            # The description differs between systems, so it is not part of the result.
+            outcome.failure = (CRASHED, is_kill and KILLED or "", None)
+            outcome.trace = "the task's process %s\n" % description
+        else:
+            self._marker.set(position + 1, self._survives and ended.may_go_on())
+            earlier_lookups = self._lookups and self._lookups.count()
+            call = self._calls[position]
             try:  # not in a method of its own: tracebacks skip exactly one frame of ours
                 if type(call) is tuple:
-                    value = function(*call)
+                    value = self._function(*call)
                 else:
                     args, kwargs = load(call)
-                    value = function(*args, **kwargs)
+                    value = self._function(*args, **kwargs)
                     args = kwargs = None
                 if type(value) not in _ATOMS and self._is_sent:
-                    value, ended.last_pickle = _fixed_with_pickle(value, self._has_separate_tasks)
+                    value, outcome.pickle = _fixed_with_pickle(value, self._has_separate_tasks)
+                outcome.value = value
+            except series.Spoiled:
+                raise
             except:
                 # In a fork that the function has made, function.call ends the process.
-                if getpid() != process or not ended.take_exception(lookups, earlier_lookups):
+                if self._getpid() != self._process or not self._take_exception(outcome, earlier_lookups):
                     raise
-                value = None
-            if getpid() != process:
+            if self._getpid() != self._process:
                 return None
-            returned.append(value)
-            if marks and not marks.end(number - 1, ended.last_trace):
-                break
-            if stops and ended.failures:
-                break
-        marker.close()
-        return ended.result()
+        if marks:
+            outcome.marks = marks.measure(position, outcome.trace)
+        if (marks and outcome.marks is None) or (outcome.failure and self._ends_with(outcome.failure)):
+            self._series.confirm()  # the next call must not begin if this one ends the job
+        return outcome
+
+    def _ends_with(self, failure):
+        return self._stops and failure[0] != CRASHED
+
+    def _accept(self, outcome):
+        """Add a call to those that have ended; return whether the job continues."""
+        if outcome is None:
+            return False
+        goes_on = not self._marks or self._marks.write_end(outcome.marks)
+        self._ended.add(outcome)
+        if outcome.failure and outcome.failure[0] == CRASHED:
+            return True
+        return goes_on and not (self._stops and self._ended.failures)
+
+    def _take_exception(self, outcome, earlier_lookups):
+        """Record the exception that is being handled; return False if it must end the whole job instead.
+
+        Args:
+            earlier_lookups: The count of _LOOKUPS before the call.
+        """
+        fault = _fault_of_job()
+        if fault is None:
+            outcome.failure, outcome.trace = _failure()
+            return True
+        module = self._missing_module(fault, earlier_lookups)
+        if module:
+            _, outcome.trace = _failure()
+            outcome.failure = (LACKING, "No module named '%s'" % module, None)
+        return bool(module)
+
+    def _missing_module(self, fault, earlier_lookups):
+        """Return the module whose lack has caused a fault, if the job can continue without it."""
+        if issubclass(type(fault), errors.Unloadable):
+            is_of_import = fault.kind == errors.Unloadable.MODULE
+        else:
+            is_of_import = issubclass(type(fault), ImportError)
+        if is_of_import and self._lookups is not None and self._ended.may_go_on():
+            return self._lookups.take_missing_module(earlier_lookups)
+        return None
+
+
+def _failure():
+    """Return the failure and the traceback of the exception that is being handled."""
+    kind, error, frames = sys.exc_info()
+    message = _ADDRESS.sub("", text.message_of(error))
+    if kind is errors.Unreturnable:  # a project counts the failures that the log names
+        return (UNRETURNABLE, message, None), _shortened(message + "\n")
+    try:
+        pickler = reports.host() or values  # the master's process pools can send the program's classes
+        pickled = str(binascii.b2a_base64(pickler.dumps(error)).decode("ascii"))
+    except Exception:
+        pickled = None
+    trace = text.traceback_of(kind, error, frames.tb_next)
+    return (values.type_name(error), message, pickled), _shortened(trace)
+
+
+def _shortened(trace):
+    return text.to_text(text.to_bytes(trace)[-_LONGEST_TRACEBACK:])
 
 
 class _CallMarker(object):
@@ -216,8 +317,6 @@ class _Ended(object):
 
     Attributes:
         first: The position of the call whose value is the first.
-        last_pickle: Of the last value, if it has been pickled.
-        last_trace: The traceback of the last call, if it has failed.
     """
 
     def __init__(self, calls, seconds, in_parts):
@@ -228,7 +327,6 @@ class _Ended(object):
         self._journal = _open_journal(self._slot) if in_parts else None
         self._journaled = 0  # values
         self.first = self._journal.first if self._journal else 0
-        self.last_pickle = self.last_trace = None
         self.values, self.failures, self._traces = _saved_calls(self.first)
         if self._journal is not None:
             self._read_journal()
@@ -238,37 +336,51 @@ class _Ended(object):
         # A broken computer may have caused both kinds.
         self._crashes = len([each for each in self.failures.values() if each[0] in (CRASHED, LACKING)])
 
-    def next_calls(self):
-        """Yield the calls that have not ended, until the time limit."""
-        for call in self._calls[self._position() :]:
-            if self.values and self._is_late():
-                return
-            if self._traced >= MAX_TRACED and self._seconds is not None:  # another job has room for the rest
-                return
-            if self._slot:
-                self._begin(self._position())
-            # Later values could not leave either. The program divides the job, and finds the faulty call.
-            if self._journal is not None and self._journal.has_unreturnable:
-                return
-            self.last_pickle = self.last_trace = None
-            yield call
+    def may_begin_call(self):
+        """Return whether there is time and room for another call."""
+        if self.values and self._is_late():
+            return False
+        if self._traced >= MAX_TRACED and self._seconds is not None:  # another job has room for the rest
+            return False
+        # Later values could not leave either. The program divides the job, and finds the faulty call.
+        return self._journal is None or not self._journal.has_unreturnable
 
-    def _position(self):
+    def add(self, outcome):
+        """Add the next call's _Outcome."""
+        if outcome.failure is not None:
+            self._add_failure(outcome.failure, outcome.trace)
+        self.values.append(outcome.value)
+        if self._journal is not None:
+            self.write_journal(outcome.pickle)
+
+    def _add_failure(self, failure, trace):
+        position = self.position()
+        self.failures[position] = failure
+        if self._traced < MAX_TRACED or failure[0] == CRASHED:
+            self._traces[position] = trace
+        if failure[0] in (CRASHED, LACKING):
+            self._crashes += 1
+        if failure[0] == CRASHED:  # a checkpoint is due, since without a journal each crash repeats calls
+            self._saved -= self._pause
+        elif self._slot:  # otherwise there is no log
+            self._traced += len(text.to_bytes(trace))
+
+    def position(self):
         """Return the position of the first call that has not ended."""
         return self.first + len(self.values)
 
     def _read_journal(self):
         """Add the calls that earlier processes have ended since the checkpoint: the project may have them."""
-        for value, failure, trace in self._journal.earlier_calls(self._position()):
+        for value, failure, trace in self._journal.earlier_calls(self.position()):
             if failure is not None:
-                self.failures[self._position()] = failure
+                self.failures[self.position()] = failure
             if trace:
-                self._traces[self._position()] = trace
+                self._traces[self.position()] = trace
             self.values.append(value)
 
-    def _write_journal(self):
+    def write_journal(self, last_pickle=None):
         """Add the calls that have ended. Crashes wait until a call has shown that the computer is sound."""
-        if len(self.values) == self._crashes:
+        if self._journal is None or len(self.values) == self._crashes:
             return
         for index in range(self._journaled, len(self.values)):
             position = self.first + index
@@ -276,18 +388,18 @@ class _Ended(object):
                 self._journal.add_failure(self.failures[position], self._traces.get(position, ""))
             else:
                 is_last = index == len(self.values) - 1
-                self._journal.add_value(self.values[index], self.last_pickle if is_last else None)
+                self._journal.add_value(self.values[index], last_pickle if is_last else None)
         self._journaled = len(self.values)
 
-    def _begin(self, number):
+    def begin_call(self, position):
         """Make progress and checkpoints apply to this call."""
-        if self._journal is not None:
-            self._write_journal()
+        if not self._slot:
+            return
         file_limit = sys.modules.get("pymw_worker.task_process.file_limit")  # only workers import it
         if file_limit is not None:
             file_limit.begin_call()
-        progress_file.begin_part(len(self.values), len(self._calls) - self.first)
-        checkpoint.begin_call(number, (self.first, self.values, self.failures, self._traces))
+        progress_file.begin_part(position - self.first, len(self._calls) - self.first)
+        checkpoint.begin_call(position, (self.first, self.values, self.failures, self._traces))
         now = time.time()
         if self.values and not 0 <= now - self._saved < self._pause:
             try:
@@ -308,59 +420,6 @@ class _Ended(object):
                 return True
         return not 0 <= now - self._began < self._seconds
 
-    def take_exception(self, lookups, earlier_lookups):
-        """Record the exception that is being handled; return False if it must end the whole job instead.
-
-        Args:
-            lookups: The module _LOOKUPS; None if a missing module ends the job.
-            earlier_lookups: Their count before the call.
-        """
-        fault = _fault_of_job()
-        if fault is None:
-            self._fail()
-            return True
-        return lookups is not None and self._lack(fault, lookups, earlier_lookups)
-
-    def _fail(self):
-        """Record the exception that is being handled."""
-        kind, error, frames = sys.exc_info()
-        number = self._position()
-        message = _ADDRESS.sub("", text.message_of(error))
-        if kind is errors.Unreturnable:
-            self.failures[number] = (UNRETURNABLE, message, None)
-            self._trace(message + "\n")  # a project counts the failures that the log names
-            return
-        try:
-            pickler = reports.host() or values  # the master's process pools can send the program's classes
-            pickled = str(binascii.b2a_base64(pickler.dumps(error)).decode("ascii"))
-        except Exception:
-            pickled = None
-        self.failures[number] = (values.type_name(error), message, pickled)
-        self._trace(text.traceback_of(kind, error, frames.tb_next))
-
-    def _trace(self, trace):
-        """Keep the running call's traceback for its record, and for the job's log while that has room."""
-        data = text.to_bytes(trace)[-_LONGEST_TRACEBACK:]
-        self.last_trace = text.to_text(data)
-        if self._traced < MAX_TRACED:
-            self._traces[self._position()] = self.last_trace
-        if self._slot:  # otherwise there is no log
-            self._traced += len(data)
-
-    def _lack(self, fault, lookups, earlier_lookups):
-        """Record the exception that is being handled if a module was missing; return whether it was."""
-        if issubclass(type(fault), errors.Unloadable):
-            is_of_import = fault.kind == errors.Unloadable.MODULE
-        else:
-            is_of_import = issubclass(type(fault), ImportError)
-        module = is_of_import and self.may_go_on() and lookups.take_missing_module(earlier_lookups)
-        if not module:
-            return False
-        self._fail()
-        self.failures[self._position()] = (LACKING, "No module named '%s'" % module, None)
-        self._crashes += 1
-        return True
-
     def may_go_on(self):
         """Return whether the job should go on if the next call crashes.
 
@@ -371,26 +430,14 @@ class _Ended(object):
             return True
         return self._crashes + 1 < min(MAX_CRASHES, len(self._calls) - self.first)
 
-    def crash(self, description, is_kill):
-        """Record that the next call has crashed an earlier process."""
-        number = self._position()
-        # The description differs between systems, so it is not part of the result.
-        self.failures[number] = (CRASHED, is_kill and outcome.KILLED or "", None)
-        self._traces[number] = self.last_trace = "the task's process %s\n" % description
-        self.values.append(None)
-        self._crashes += 1
-        self._saved -= self._pause  # a checkpoint is due, since without a journal each crash repeats calls
-
-    def result(self):
+    def result(self, closing_seconds):
         """Return what the task returns; the tracebacks, in which replicas may differ, go into the log."""
-        if self._journal is not None:
-            self._write_journal()
         pieces = []
         for number, trace in sorted(self._traces.items()):
             pieces.append("in call %d of this job:\n" % (number + 1) + trace)
         traces = text.to_text("").join(pieces)
         if not self._slot:
-            seconds = max(0.0, time.time() - self._began) / (len(self.values) or 1)
+            seconds = max(0.0, time.time() - self._began - closing_seconds) / (len(self.values) or 1)
             return self.values, self.failures, traces, seconds
         if traces:
             stream = open(os.path.join(self._slot, names.TRACEBACK), "wb")

@@ -20,9 +20,10 @@ from pymw.programs.graph import parts
 from pymw.programs.graph.pickler import GraphPickler, Replacement
 from pymw.programs.graph.traversal import take_snapshot
 from pymw.programs.large_data.shared_memory import is_shared, is_shared_array
-from pymw.programs.notices import ReplacedPool, Workers
+from pymw.programs.notices import Workers
 from pymw.programs.pickles import pickling, synchronizers
 from pymw.programs.user_function import UserFunction
+from pymw.programs.what_stays import in_place_of_pool
 from pymw.tasks.options import Options
 
 if TYPE_CHECKING:
@@ -83,7 +84,8 @@ class Initializer:
         self._leave_out(
             [*filter(is_shared, given), *filter(_is_unsendable, take_snapshot(function).overwritten_values())]
         )
-        workers = Workers(is_local=True, is_stored=False, replaces=ReplacedPool.STANDARD, keeps_changes=True)
+        rules = in_place_of_pool(is_joblib=False, has_initializer=True, has_one_process=False, is_local=True)
+        workers = Workers(is_local=True, is_stored=False, what_stays=rules)
         workers.inherited = self.shared
         work = UserFunction(function, Options(), workers=workers)
         call: bytes | None = None

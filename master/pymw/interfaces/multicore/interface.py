@@ -104,15 +104,20 @@ class MulticoreInterface(Interface):
         `workers` then learn which objects the processes inherit.
         """
         self._workers = workers
+        hands_on = workers.what_stays.has_one_process
         self._pool.settings = ProcessOptions(
-            True, max_tasks, warns_of_leaks=True, is_single=self.num_workers == 1, has_run=self.has_run
+            True,
+            max_tasks,
+            warns_of_leaks=True,
+            hands_on=hands_on,
+            has_run=self.has_run,
         )
         self._first = initializer, tuple(initargs), context
 
     def be_for_joblib(self, variables: dict[str, str]) -> None:
         """Behave like joblib's processes, with these environment variables. Call it before the first task."""
         self._variables = variables
-        self._pool.settings.is_single = self._may_fork = False
+        self._may_fork = False
 
     def start_as_forks(self) -> None:
         """Let the processes be forks of the program, with all that it has. Call it before the first task."""

@@ -36,7 +36,7 @@ class ProcessOptions:
         max_tasks: How many tasks a process runs before it is replaced; None: unlimited.
         initializer: The function that each process calls first.
         warns_of_leaks: Whether to warn when the next process is replaced because it has grown.
-        is_single: Whether there is one worker, whose tasks hand on variables.
+        hands_on: Whether a function gets the variables that others have left (WhatStays.has_one_process).
         has_run: Whether a run saves the values, so that tasks must sync their files.
     """
 
@@ -44,7 +44,7 @@ class ProcessOptions:
     max_tasks: int | None = None
     initializer: Initializer | None = None
     warns_of_leaks: bool = False
-    is_single: bool = False
+    hands_on: bool = False
     has_run: bool = False
 
 
@@ -88,7 +88,7 @@ def _setup(settings: ProcessOptions) -> dict[str, Any]:
         "argv": ["".join((word,)) for word in sys.argv],
         "number": next(_numbers),
         "master": os.getpid(),
-        "is_single": settings.is_single,
+        "hands_on": settings.hands_on,
         "has_run": settings.has_run,
         "shown": logged.levels() if settings.shows_output else None,
     }

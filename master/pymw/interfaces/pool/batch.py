@@ -9,11 +9,12 @@ from functools import partial
 from typing import Any, NoReturn
 
 from pymw_worker import text
+from pymw_worker.task_api import series
 from pymw_worker.task_process import library_settings
 
 from pymw.interfaces.pool import call as calls
 from pymw.interfaces.pool import code, shared, variables
-from pymw.interfaces.pool.call import Report
+from pymw.interfaces.pool.call import Outcome, Report
 from pymw.interfaces.pool.frames import WorkerEnd
 from pymw.interfaces.pool.live import TaskFeedback
 from pymw.interfaces.pool.output_files import OutputRequest
@@ -55,6 +56,8 @@ class Runner:
         self._scratch: str | None = None  # a folder for files that functions bring with them
         self._is_copy = False
         self._is_known = False
+        self._began: float | None = None  # when the present batch's first task did
+        self._is_over = False  # whether that batch must begin no further task
         variables.process.follows_folder = True
 
     def initialize(
@@ -112,34 +115,64 @@ class Runner:
         self._send(end)
 
     def _run_all(self, first: int, bundles: dict[str, code.Source], tasks: Tasks) -> None:
-        state, call, streams = self._state, self._surroundings.call, self._streams
-        began = None
-        for position, (digest, arguments, wanted) in enumerate(tasks, first):
-            # First publish our position, then read the limit: the master does it in the opposite order.
-            self._live.begin()
-            state.position = position
-            if position >= state.limit:
-                break
-            report = call(
-                _run_call,
-                digest,
-                bundles.get(digest),
-                arguments,
-                streams,
-                self._live,
-                self._scratch,
-                wanted,
-            )
-            if self._is_copy:
-                os._exit(0)  # pickling a value forked the process; a function's own forks exit by themselves
-            self._check_connection(report)
-            packed = pickle.dumps(report, pickle.HIGHEST_PROTOCOL)
-            # The output and logs of a task went through the socket, and must arrive before its end.
-            if _has_words(report) or not state.add_report(position, packed):
-                self._send(REPORTS, shared.pack(position, packed))
-            began = report[-2] if began is None else began
-            if report[-1] - began > _LONG:
-                break
+        self._began = None
+        self._is_over = False
+        batch = series.Series(partial(self._attempt, first, bundles, tasks), self._accept)
+        following_digests = [digest for digest, _, _ in tasks[1:]] + [None]
+        try:
+            for index, following in enumerate(following_digests):
+                if not batch.make(index, tasks[index][0] != following) or self._is_over:
+                    break
+            batch.settle()
+        finally:
+            batch.close()
+
+    def _attempt(
+        self, first: int, bundles: dict[str, code.Source], tasks: Tasks, index: int
+    ) -> tuple[int, Outcome] | None:
+        """Run a task, and return its position and outcome; None if the master has taken it back."""
+        state, position = self._state, first + index
+        digest, arguments, wanted = tasks[index]
+        # First publish our position, then read the limit: the master does it in the opposite order.
+        self._live.begin()
+        state.position = position
+        if position >= state.limit:
+            self._is_over = True
+            return None
+        state.clear_words(0)  # the output of tasks that are held must not appear in this one's crash
+        state.clear_words(1)
+        outcome: Outcome = self._surroundings.call(
+            _run_call,
+            digest,
+            bundles.get(digest),
+            arguments,
+            self._streams,
+            self._live,
+            self._scratch,
+            wanted,
+        )
+        if self._is_copy:
+            os._exit(0)  # pickling a value forked the process; a function's own forks exit by themselves
+        self._check_connection(outcome)
+        if self._began is None:
+            self._began = outcome.started
+        if outcome.finished - self._began > _LONG:
+            self._is_over = True
+        if closing_seconds := series.current().closing_seconds:
+            outcome = outcome._replace(finished=max(outcome.started, outcome.finished - closing_seconds))
+        return position, outcome
+
+    def _accept(self, attempt: tuple[int, Outcome] | None) -> bool:
+        """Report a task that `_attempt` has run; return False if it has run none."""
+        if attempt is None:
+            return False
+        position, outcome = attempt
+        report = outcome.report(self._streams)
+        packed = pickle.dumps(report, pickle.HIGHEST_PROTOCOL)
+        # The output and logs of a task went through the socket, and must arrive before its end.
+        if _has_words(report) or not self._state.add_report(position, packed):
+            self._send(REPORTS, shared.pack(position, packed))
+        return True
 
     def _send(self, kind: bytes, *data: bytes) -> None:
         """Send the saved reports, and more data."""
@@ -150,8 +183,9 @@ class Runner:
         if kept:
             self._state.clear_reports()
 
-    def _check_connection(self, report: Report) -> None:
+    def _check_connection(self, outcome: Outcome) -> None:
         if not self._connection.is_open:
+            report = outcome.report(self._streams)
             self._state.keep_words(1, calls.ending_of(report, {}).stderr.encode("utf-8", "replace"))
             self._give_up()
 

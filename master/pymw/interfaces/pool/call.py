@@ -10,7 +10,8 @@ import threading
 import time
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from typing import Any
+from functools import partial
+from typing import Any, NamedTuple
 
 from pymw_worker import text
 from pymw_worker.errors import FormatError, Unreturnable
@@ -44,6 +45,33 @@ _frames = BaseException.__dict__["__traceback__"]  # a class may override the at
 _OURS = ("pymw.interfaces.pool.", "pymw_worker.")
 
 
+class Outcome(NamedTuple):
+    """How a task has ended, without its output, which may still be held.
+
+    Attributes:
+        head: The first fields of its report.
+        left: The files that it has left.
+        records: Those of its reports.
+        unsynced: The files that the master must sync.
+    """
+
+    head: Report
+    left: list[str]
+    records: bytes
+    unsynced: list[str]
+    started: float
+    finished: float
+
+    def report(self, streams: Streams) -> Report:
+        """Return the task's report, with the output since the last one."""
+        head = self.head
+        details = (*streams.take(), self.left, self.records, *self.unsynced)
+        if len(head) == 2 and not any(details):
+            return (head[1], self.started, self.finished)
+        empty_fields = ("", "", "")[len(head) - 2 :]
+        return (*head, *empty_fields, *details, self.started, self.finished)
+
+
 def run(
     digest: str,
     data: codes.Source | None,
@@ -53,8 +81,8 @@ def run(
     scratch: str | None = None,
     wanted: OutputRequest | None = None,
     is_beside_master: bool = False,
-) -> Report:
-    """Call the function of a bundle with pickled arguments. Raises only Missing.
+) -> Outcome:
+    """Call the function of a bundle with pickled arguments. Raises only Missing, and series.Spoiled.
 
     With `is_beside_master`, the master sees the same files, so that the report may leave their sync to it.
     """
@@ -87,13 +115,7 @@ def run(
         unsynced = _sync_or_hand_over(scratch, wanted, is_beside_master, time.time() - started)
     except OSError as error:
         report = _not_run(FormatError(f"the task's files cannot be put on the disk: {text.reason(error)}"))
-    stdout, stderr = streams.take()
-    finished = time.time()
-    details = (stdout, stderr, left, live.records, *unsynced)
-    if len(report) == 2 and not any(details):
-        return (report[1], started, finished)
-    empty_fields = ("", "", "")[len(report) - 2 :]
-    return (*report, *empty_fields, *details, started, finished)
+    return Outcome(report, left, live.records, unsynced, started, time.time())
 
 
 def _sync_or_hand_over(
@@ -160,7 +182,7 @@ def _outcome(code: Code, call: bytes) -> Report:
     """Return the first fields of a report."""
     args, kwargs = code.arguments(call)
     try:
-        if variables.kept or variables.process.is_single:
+        if variables.kept or variables.process.hands_on:
             with code.handed_on, variables.in_place(code.owners):
                 value = _called(code.call, (args, kwargs), {})
         else:  # faster
@@ -266,12 +288,13 @@ def run_alone(
         written_files.begin()
     try:
         with live.accepting_reports():
+            make = partial(run, digest, data, call, _streams[0], live, None, wanted)
             if not is_only_task:  # otherwise other tasks would lose their changes
-                return facts(), run(digest, data, call, _streams[0], live, None, wanted)
+                return facts(), make().report(_streams[0])
             if not _surroundings:
                 _surroundings.append(Surroundings())
             _surroundings[0].note()  # the process is not ours, and may have changed since the last task
-            return facts(), _surroundings[0].call(run, digest, data, call, _streams[0], live, None, wanted)
+            return facts(), _surroundings[0].call(make).report(_streams[0])
     finally:
         if has_run:
             written_files.end()

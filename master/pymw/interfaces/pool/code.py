@@ -98,7 +98,7 @@ class Code:
         with self.place(), _swapping, self:  # another thread may have entered its function meanwhile
             self.function = function.load_function(self._bundle, self._loader, self._main.__dict__)
         self._permanent = len(self.owners)
-        self.handed_on = variables.HandedOn(self.owners if variables.process.is_single else [])
+        self.handed_on = variables.HandedOn(self.owners if variables.process.hands_on else [])
         # Called with args and kwargs, it returns only here, not in processes that the function forks.
         self.call: Callable[..., Any] = partial(function.call, self.function)
 

@@ -16,7 +16,8 @@ from typing import IO, Any
 
 from pymw_worker import names
 from pymw_worker.system import durable
-from pymw_worker.task_api import written_files
+from pymw_worker.task_api import series, written_files
+from pymw_worker.task_process import effects
 
 from pymw.interfaces.pool import batch, frames, variables
 from pymw.interfaces.pool.live import TaskFeedback
@@ -60,7 +61,7 @@ def main(setup: dict[str, Any], initargs: tuple[Any, ...] = ()) -> None:
             initializer: The arguments of `Runner.initialize`.
             shared objects: The objects that a fork shares with the program, by id.
             variables: The variables with such objects that cannot be sent, which a fork keeps whole.
-            is_single: Whether it is the only worker of an Executor.
+            hands_on: Whether a function gets the variables that others have left.
             has_run: Whether a run saves the values, so that tasks must sync their files.
         initargs: The initializer's arguments, if they are inherited.
     """
@@ -78,16 +79,17 @@ def main(setup: dict[str, Any], initargs: tuple[Any, ...] = ()) -> None:
     if "key" in setup:
         multiprocessing.current_process().authkey = setup["key"]
     if "tracker" in setup:
-        tracking: Any = importlib.import_module("multiprocessing.resource_tracker")
-        tracking._resource_tracker._fd = _descriptor(setup["tracker"])  # as multiprocessing.spawn does
+        _use_tracker(_descriptor(setup["tracker"]))
     os.environ.pop(names.SLOT_VARIABLE, None)
     _trace_crashes(_descriptor(setup["crash"]))
     handle = _descriptor(setup["shared"])
+    to_master = _socket(setup["connection"])
+    effects.disregard(life, handle, to_master.fileno())
     shared = SharedState(handle)
     os.close(handle)
     heard = TaskFeedback(shared)
     heard.hear_process()
-    connection = frames.WorkerEnd(_socket(setup["connection"]))
+    connection = frames.WorkerEnd(to_master)
     streams = _streams(shared, connection, setup["shown"])
     runner = batch.Runner(connection, shared, streams, Surroundings(), heard)
     if hasattr(os, "register_at_fork"):
@@ -104,11 +106,19 @@ def main(setup: dict[str, Any], initargs: tuple[Any, ...] = ()) -> None:
     streams.pass_on()  # threads of tasks, and exit handlers, may still print
 
 
+def _use_tracker(descriptor: int) -> None:
+    """Report shared memory to the master's resource tracker, as multiprocessing.spawn does."""
+    tracking: Any = importlib.import_module("multiprocessing.resource_tracker")
+    tracking._resource_tracker._fd = descriptor
+    effects.disregard(descriptor)
+
+
 def _trace_crashes(descriptor: int) -> None:
     """Let Python write the traceback of a crash to this file."""
     # It stays open to the end, of which Python would warn if the program's filters show that.
     crash = os.fdopen(descriptor, "r+b", buffering=0, closefd=False)
     crash.truncate(0)
+    effects.disregard(descriptor)
     _kept.append(crash)
     faulthandler.enable(crash)
 
@@ -117,7 +127,7 @@ def _inherit_variables(setup: dict[str, Any]) -> None:
     """Note the variables that belong to this process instead of being sent with each function."""
     variables.kept.update(setup.get("variables", {}))
     shared_memory.inherited.update(setup.get("shared objects", {}))
-    variables.process.is_single = setup["is_single"]
+    variables.process.hands_on = setup["hands_on"]
 
 
 def _be_child(number: int, master: int, life: int) -> None:
@@ -140,7 +150,10 @@ def _streams(shared: SharedState, connection: frames.WorkerEnd, shown: dict[str,
     if shown:
         from pymw.interfaces.pool import logged  # noqa: PLC0415
 
-        logged.forward(shown, partial(connection.send, batch.LOGGED), partial(streams.keep, 1))
+        def send(record: bytes) -> None:
+            series.hold(partial(connection.send, batch.LOGGED, record), len(record))
+
+        logged.forward(shown, send, partial(streams.keep, 1))
     return streams
 
 

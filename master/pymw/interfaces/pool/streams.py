@@ -9,8 +9,10 @@ import threading
 from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
 from typing import TextIO
 
+from pymw_worker.task_api import series
 from pymw_worker.task_process import findings
 
 from pymw.interfaces.pool.shared import SharedState
@@ -56,24 +58,34 @@ class Tail(io.RawIOBase):
         piece = bytes(data)
         self.keep(piece)
         if self._show is not None:
-            with self._showing:
-                lines, end, self._unshown = (self._unshown + piece).rpartition(b"\n")
-                if end:
-                    self._show(self._number, lines + end)
+            series.hold(partial(self._show_lines, self._show, piece))
         return len(piece)
+
+    def _show_lines(self, show: Show, piece: bytes) -> None:
+        with self._showing:
+            lines, end, self._unshown = (self._unshown + piece).rpartition(b"\n")
+            if end:
+                show(self._number, lines + end)
 
     def keep(self, piece: bytes) -> None:
         """Save these bytes, without showing them."""
+        series.hold(partial(self._append, piece), len(piece))
+        if self._shared is not None:
+            self._shared.keep_words(self._number, piece)
+
+    def _append(self, piece: bytes) -> None:
         self._pieces.append(piece)
         self.size += len(piece)
         while self.size - len(self._pieces[0]) >= LIMIT:
             self.size -= len(self._pieces.popleft())
-        if self._shared is not None:
-            self._shared.keep_words(self._number, piece)
 
     def flush(self) -> None:
         """Show the incomplete line."""
         super().flush()
+        if self._show is not None:
+            series.hold(self._show_rest)
+
+    def _show_rest(self) -> None:
         if self._unshown and self._show is not None:
             with self._showing:
                 piece, self._unshown = self._unshown, b""
@@ -118,6 +130,7 @@ class Streams:
         sys.stdout, sys.stderr = self._texts
         first, second = self._tails
         if first.closed or second.closed or _is_detached(sys.stdout) or _is_detached(sys.stderr):
+            series.before_effect()  # the output that is held belongs into the old ones
             self._renew()
             sys.stdout, sys.stderr = self._texts
         findings.send_to(self.add_findings)

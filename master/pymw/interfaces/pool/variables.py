@@ -33,11 +33,11 @@ class _Process:
     """The role of this process.
 
     Attributes:
-        is_single: Whether it is the only worker of an Executor.
+        hands_on: Whether a function gets the variables that others have left.
         follows_folder: Whether tasks get the program's current folder, unless an initializer chose one.
     """
 
-    is_single: bool = False
+    hands_on: bool = False
     follows_folder: bool = False
 
 

@@ -8,105 +8,122 @@
         if MODEL is None: MODEL = load()           # a cache: it stays in its process
 
 A *cache* is a name that the task's code tests before it fills it, and that the main program never empties.
-pymw_worker/task_process/task_changes.py compares the variables after each call.
+That is the only guess here, and it is frozen. Nothing predicts what a call writes: all variables that it can
+read are watched, and pymw_worker/task_process/task_changes.py compares them.
 """
 
 from __future__ import annotations
 
 import ast
-import builtins
 import sys
 from collections import Counter
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from enum import Enum, EnumMeta
-from functools import cache, cached_property, lru_cache, partial
+from functools import cached_property, lru_cache
+from types import FunctionType
 from typing import NamedTuple
 
 from pymw_worker.task_process import pool_state, task_changes
 from pymw_worker.task_process.contents import KEYS
 
 from pymw.programs import syntax
-from pymw.programs.graph import call_parts, local_writes, read_only
-from pymw.programs.graph.change_signs import DEFINING_NAMES, changes_when_read, may_change_objects
+from pymw.programs.graph import call_parts
 from pymw.programs.graph.definitions import imported_static_method, is_definition
-from pymw.programs.graph.dependencies import FunctionCode
 from pymw.programs.graph.groups import Group
 from pymw.programs.graph.names import names_of
 from pymw.programs.graph.snapshot import Snapshot
 from pymw.programs.graph.variables import CALLED, INITIALIZER_MODULE, OwnerPath, Variable
 from pymw.programs.large_data.stored_data import Stored
-from pymw.programs.notices import ReplacedPool, Workers
-from pymw.programs.own_modules.module_origin import top_of
+from pymw.programs.notices import Workers
+from pymw.programs.own_modules.module_origin import is_own, top_of
 from pymw.programs.pickles.pickled_call import PickledCall
 from pymw.programs.pickles.rebuilding import CACHED_FUNCTION
 from pymw.programs.settings import program_text
 
-_MAX_RELOADED = 1 << 14  # bytes of a pickle that is loaded for each call, without its mapped arrays
+_MAX_RELOADED = 1 << 14  # bytes of a pickle that may be loaded for each call, without its mapped arrays
 _MAPPED_WITHOUT_COPY = {"builtins", "numpy", "pandas", "pickle", "pymw", "types", "__main__"}
 _OF_PROCESS = {"chdir", "environ"}
 
 
 class _ChosenGroups(NamedTuple):
-    """The arguments `groups`, `reloaded` and `reported` of task_changes.Plan, which describes them."""
+    """The arguments `groups`, `mapped` and `reported` of task_changes.Plan, which describes them."""
 
-    watched: list[tuple[int, tuple[tuple[object, ...], ...], bool, bool]]
-    reloaded: list[int]
+    watched: list[tuple[int, tuple[tuple[object, ...], ...], bool]]
+    mapped: list[int]
     reported: list[tuple[object, ...]]
+
+
+class _CalledGroup(NamedTuple):
+    """The argument `called` of task_changes.Plan, and the bytes of a copy."""
+
+    number: int
+    watched: tuple[tuple[object, ...], ...]
+    is_large: bool
+    size: int
 
 
 def with_watch(
     state: PickledCall, groups: list[Group], snapshot: Snapshot, workers: Workers, is_bound: bool
 ) -> PickledCall:
-    """Return a program_state.State that watches what its calls can change.
+    """Return a program_state.State that watches all that its calls can read.
 
     With `is_bound`, the jobs bring the values of the function's partial.
     """
-    restores = not workers.keeps_changes
+    rule = workers.what_stays.script
     assigned_first = {name for each in snapshot.reached.codes for name in names_of(each.code).assigned_first}
-    may_change = may_change_objects(snapshot) or any(map(changes_when_read, groups))
-    chosen = _choose_groups(groups, snapshot, workers, may_change, assigned_first)
+    chosen = _choose_groups(groups, snapshot, workers, assigned_first)
     owners = _owners_to_watch(snapshot, workers)
-    restores_process = restores and may_change and _needs_process_restored(snapshot)
-    called = _number_of_called_group(groups, snapshot)
-    if workers.restarts_pool and (workers.keeps_changes or chosen.watched or owners):
+    restores_process = rule.is_undone and _needs_process_restored(snapshot)
+    called = _called_group(groups, snapshot, workers, is_bound)
+    if rule.is_tracked:
         state = _with_pool(state, snapshot)
-    if not (chosen.watched or owners or restores_process) and called is None:
+    if not (chosen.watched or owners or restores_process or called):
         return state
     # A pool's processes keep their caches, whatever the program empties.
-    caches = sorted(_tested_names(snapshot) if workers.keeps_changes else _names_of_caches(snapshot))
+    caches = sorted(_names_of_caches(snapshot) if rule.is_undone else _tested_names(snapshot))
     read_names = sorted(snapshot.code.names - assigned_first) if owners else []
+    sizes = {number: _bytes_of(groups[number]) for number, *_ in chosen.watched if rule.is_undone}
+    if called is not None:
+        sizes[called.number] = called.size
     arguments = (
         chosen.watched,
-        chosen.reloaded,
+        chosen.mapped,
         caches,
-        restores,
+        rule.is_undone,
         chosen.reported,
         owners,
         read_names,
-        may_change,
         restores_process,
-        called,
-        _copy_sizes(groups, chosen, called, restores, is_bound),
+        called and (called.number, called.watched, called.is_large),
+        sorted(sizes.items()),
     )
     return PickledCall(task_changes.with_plan, state, PickledCall(task_changes.Plan, *arguments))
 
 
-def _number_of_called_group(groups: list[Group], snapshot: Snapshot) -> int | None:
-    """Return which group is loaded for each call, because a call could change the callable itself."""
+def _called_group(
+    groups: list[Group], snapshot: Snapshot, workers: Workers, is_bound: bool
+) -> _CalledGroup | None:
+    """Return the group of the callable; None if no call can change that."""
     numbers = [number for number, group in enumerate(groups) if CALLED in group.variables]
-    return numbers[0] if numbers and snapshot.function_has_state else None
+    if not (numbers and snapshot.function_has_state):
+        return None
+    group = groups[numbers[0]]
+    watched = tuple(map(tuple, group.variables)) if _can_compare(group, snapshot, workers) else ()
+    # Partials with other values must share their bundle, so the worker measures these itself.
+    if is_bound and group.variables == (CALLED,):
+        return _CalledGroup(numbers[0], watched, is_large=False, size=0)
+    return _CalledGroup(numbers[0], watched, len(group.data) > task_changes.MOST_COPIED, _bytes_of(group))
 
 
-def _copy_sizes(
-    groups: list[Group], chosen: _ChosenGroups, called: int | None, restores: bool, is_bound: bool
-) -> list[tuple[int, int]]:
-    """Return the number and the bytes of each group that may be copied again after a call."""
-    sizes = {number: _bytes_of(groups[number]) for number, *_ in chosen.watched if restores}
-    if called is not None:
-        # Partials with other values must share their bundle, so the worker measures these itself.
-        is_measured = is_bound and groups[called].variables == (CALLED,)
-        sizes[called] = 0 if is_measured else _bytes_of(groups[called])
-    return sorted(sizes.items())
+def _can_compare(group: Group, snapshot: Snapshot, workers: Workers) -> bool:
+    """Return whether a comparison of the callable's group finds all that a new copy would undo."""
+    if group.checks or not workers.inherited.keys().isdisjoint(group.objects):  # as for a random generator
+        return False
+    if any(each.module in snapshot.modules.imported or "()" in each.name for each in group.variables):
+        return False
+    # Contents looks only into those of the program's closures that have not taken another function's name.
+    functions = [obj for obj in group.objects.values() if type(obj) is FunctionType]
+    return all("<" in function.__qualname__ and is_own(function.__module__) for function in functions)
 
 
 def _bytes_of(group: Group) -> int:
@@ -125,37 +142,23 @@ def _with_pool(state: PickledCall, snapshot: Snapshot) -> PickledCall:
 
 
 def _choose_groups(
-    groups: list[Group], snapshot: Snapshot, workers: Workers, may_change: bool, assigned_first: set[str]
+    groups: list[Group], snapshot: Snapshot, workers: Workers, assigned_first: set[str]
 ) -> _ChosenGroups:
-    """Choose the groups whose changes the worker undoes, or reports for a warning."""
+    """Choose the groups whose changes the worker undoes, or reports."""
     chosen = _ChosenGroups([], [], [])
-    # Few functions have a variable for which this matters.
-    has_only_local_writes = cache(partial(local_writes.has_only_local_writes, snapshot, groups))
     for number, group in enumerate(groups):
         variables = _variables_to_watch(group, snapshot)
         is_imported = any(variable.module in snapshot.modules.imported for variable in variables)
-        is_restored = _is_restored(workers, is_imported)
-        is_reported = _needs_warning(workers.replaces, is_imported)
-        if not variables or not (is_restored or is_reported or workers.restarts_pool):
+        rule = workers.what_stays.of_variables(is_imported)
+        if not (variables and rule.needs_watching):
             continue
-        may_need_undoing = is_restored and may_change
-        if may_need_undoing and _is_mapped(group) and _loads_quickly(group):
-            chosen.reloaded.append(number)
-            reads_large_arrays = False
-        else:
-            reads_large_arrays = _needs_arrays_compared(group, workers, may_change)
-        is_only_read = may_need_undoing and _is_only_read(group, snapshot, has_only_local_writes)
-        chosen.watched.append((number, tuple(map(tuple, variables)), reads_large_arrays, is_only_read))
-        if is_reported:  # a task that sets a variable for itself does not read what another has left
+        has_shared_part = any(key in group.objects for key in workers.inherited)  # writing is meant to last
+        chosen.watched.append((number, tuple(map(tuple, variables)), not has_shared_part))
+        if rule.is_undone and _is_mapped(group) and _loads_quickly(group):
+            chosen.mapped.append(number)
+        if rule.warns:  # a task that sets a variable for itself does not read what another has left
             chosen.reported.extend(tuple(each) for each in variables if each.name not in assigned_first)
     return chosen
-
-
-def _is_only_read(group: Group, snapshot: Snapshot, has_only_local_writes: Callable[[], bool]) -> bool:
-    """Return whether none of the signs of change in the task's code concerns a group's objects."""
-    if not group.objects or changes_when_read(group):
-        return False
-    return read_only.is_only_read(group, snapshot) or has_only_local_writes()
 
 
 def _unread_names(snapshot: Snapshot, initializer_module: str) -> list[str]:
@@ -173,29 +176,19 @@ def _is_mapped(group: Group) -> bool:
     return any(isinstance(data, Stored) for data in group.stored)
 
 
-def _needs_arrays_compared(group: Group, workers: Workers, may_change: bool) -> bool:
-    """Return whether the worker reads a group's large arrays to find changes in them."""
-    has_shared_part = any(key in group.objects for key in workers.inherited)
-    return (may_change or not _is_mapped(group)) and not has_shared_part
-
-
 def _owners_to_watch(snapshot: Snapshot, workers: Workers) -> list[tuple[str, OwnerPath, bool]]:
     """Return the owners whose new names are undone or reported: module, path, and whether reported."""
     owners = []
     for module, path in sorted(_owners_of_new_names(snapshot)):
-        is_imported = module in snapshot.modules.imported
-        is_reported = _needs_warning(workers.replaces, is_imported)
-        if is_reported or _is_restored(workers, is_imported) or workers.restarts_pool:
-            owners.append((module, path, is_reported))
+        rule = workers.what_stays.of_variables(module in snapshot.modules.imported)
+        if rule.needs_watching:
+            owners.append((module, path, rule.warns))
     return owners
 
 
 def _owners_of_new_names(snapshot: Snapshot) -> set[tuple[str, OwnerPath]]:
     """Return the modules, definitions and enumerations' members in which calls may define new names."""
-    functions = list(filter(_may_have_new_names, snapshot.reached.codes))
-    if not functions:
-        return set()
-    modules = {function.module for function in functions} | snapshot.modules.as_objects
+    modules = {function.module for function in snapshot.reached.codes} | snapshot.modules.as_objects
     own_modules = snapshot.modules.imported.keys() | snapshot.modules.by_value.keys()
     owners: set[tuple[str, OwnerPath]] = {(module, ()) for module in modules & own_modules}
     # Code need not name them, as in `def run(rule): rule.last = 1`.
@@ -207,15 +200,6 @@ def _owners_of_new_names(snapshot: Snapshot) -> set[tuple[str, OwnerPath]]:
             names = [name for name, member in members.items() if member._name_ == name]  # without aliases
             owners.update((obj.__module__, (obj.__qualname__, name)) for name in names)
     return owners
-
-
-def _may_have_new_names(function: FunctionCode) -> bool:
-    """Return whether code may define a name, or reads a global that only another task can have defined."""
-    names = names_of(function.code)
-    if names.assigned_globals or names.assigned_attributes or not names.all.isdisjoint(DEFINING_NAMES):
-        return True
-    defined = vars(sys.modules[function.module])
-    return any(name not in defined and name not in vars(builtins) for name in names.read)
 
 
 def has_caches(snapshot: Snapshot) -> bool:
@@ -242,17 +226,9 @@ def _names_of_caches(snapshot: Snapshot) -> set[str]:
 def _variables_to_watch(group: Group, snapshot: Snapshot) -> list[Variable]:
     if snapshot.variables.readable.isdisjoint(group.variables):
         return []
-    if snapshot.function_has_state and CALLED in group.variables:  # it is loaded for each call anyway
+    if snapshot.function_has_state and CALLED in group.variables:  # see `_called_group`
         return []
     return [variable for variable in group.variables if variable != CALLED and "()" not in variable.name]
-
-
-def _is_restored(workers: Workers, is_imported: bool) -> bool:
-    return not workers.keeps_changes and not is_imported
-
-
-def _needs_warning(replaced: ReplacedPool, is_imported: bool) -> bool:
-    return replaced is ReplacedPool.NONE or (replaced is ReplacedPool.LOKY and not is_imported)
 
 
 def _loads_quickly(group: Group) -> bool:

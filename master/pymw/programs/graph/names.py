@@ -46,7 +46,6 @@ class Names(NamedTuple):
         all: Its globals, its attributes, and its strings that could be passed to getattr.
         lookups: The ways in which it looks up names that it computes.
         may_write: Whether it may write to an array.
-        deletes: Whether it deletes an item or an attribute.
         keywords: The keywords of its calls, and the strings in other constant tuples.
         tested: The globals and attributes that it may use as caches.
         assigned_first: The globals and their attributes that it always assigns before it reads them.
@@ -64,7 +63,6 @@ class Names(NamedTuple):
     all: frozenset[str]
     lookups: frozenset[Lookup]
     may_write: bool
-    deletes: bool
     keywords: frozenset[str]
     tested: frozenset[str]
     assigned_first: frozenset[str]
@@ -117,7 +115,6 @@ def _names_without_inner_code(code: CodeType) -> Names:
         all=possible_globals.union(code.co_names, filter(str.isidentifier, strings)),
         lookups=instructions.lookups_in(words),
         may_write=instructions.may_write(words, code),
-        deletes=bool(arguments_of("DELETE_SUBSCR", "DELETE_ATTR")),
         keywords=frozenset(word for each in tuples for word in each if type(word) is str),
         tested=instructions.tested_names(steps, words, code),
         assigned_first=instructions.assigned_first(steps),

@@ -4,7 +4,7 @@
         return x * getattr(BOX, "sign", -1)    # Python 3.15 loads -1 with another instruction than 3.14
 
 An analysis that takes a new instruction for harmless gives wrong values without a word. So code with an
-instruction that is not listed here is in doubt: it may change anything, and has no caches.
+instruction that is not listed here is in doubt: it may use its names in any way, and has no caches.
 
 To admit a new Python, read what its new instructions do, teach them to the analyses that the comments name,
 and add them. tests/master/bytecode_checks.py fails until then.
@@ -15,21 +15,21 @@ from __future__ import annotations
 import dis
 from collections.abc import Iterable
 
-# instructions.py and write_targets.py take the constant from `argval`.
+# instructions.py takes the constant from `argval`.
 CONSTANT_LOADS = ("LOAD_COMMON_CONSTANT", "LOAD_CONST", "LOAD_SMALL_INT")
 # These read a name, which names.py collects.
 _OF_NAMES = """
     IMPORT_FROM IMPORT_NAME IMPORT_STAR LOAD_ATTR LOAD_FROM_DICT_OR_GLOBALS LOAD_GLOBAL LOAD_METHOD
     LOAD_NAME LOAD_SUPER_ATTR
 """
-# These may change a variable or an object. change_signs.py and write_targets.py must see each.
+# These may change a variable or an object. names.py collects the names that they assign.
 _CHANGING = """
     BINARY_OP DELETE_ATTR DELETE_DEREF DELETE_GLOBAL DELETE_NAME DELETE_SUBSCR INPLACE_ADD INPLACE_AND
     INPLACE_FLOOR_DIVIDE INPLACE_LSHIFT INPLACE_MATRIX_MULTIPLY INPLACE_MODULO INPLACE_MULTIPLY INPLACE_OR
     INPLACE_POWER INPLACE_RSHIFT INPLACE_SUBTRACT INPLACE_TRUE_DIVIDE INPLACE_XOR STORE_ATTR STORE_DEREF
     STORE_GLOBAL STORE_NAME STORE_SLICE STORE_SUBSCR
 """
-# These call something, whose name and unused value are the signs of a change.
+# These call something, as instructions.py must know to find computed names.
 _CALLING = """
     CALL CALL_FUNCTION CALL_FUNCTION_EX CALL_FUNCTION_KW CALL_KW CALL_METHOD KW_NAMES POP_TOP PRECALL
 """

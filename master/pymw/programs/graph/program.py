@@ -242,7 +242,7 @@ class Program:
 
     def _modules_to_import_anew(self) -> list[str]:
         """Return the modules whose import in an earlier task may have copied the program's earlier values."""
-        if self._workers.keeps_changes:  # an initializer may have prepared them
+        if not self._workers.what_stays.settings.is_undone:  # an initializer may have prepared them
             return []
         return sorted(filter(unloaded.leads_to_values, self.snapshot.modules.late))
 

@@ -20,7 +20,7 @@ from pymw_worker.task_process.library_settings.place import Place
 from pymw.programs.graph import call_parts
 from pymw.programs.graph.call_parts import CallParts
 from pymw.programs.graph.snapshot import Snapshot
-from pymw.programs.notices import ReplacedPool, Workers
+from pymw.programs.notices import Workers
 from pymw.programs.own_modules.module_origin import top_of
 from pymw.programs.pickles.pickled_call import PickledCall
 from pymw.programs.settings import in_libraries, packing
@@ -45,8 +45,8 @@ def checks(snapshot: Snapshot, workers: Workers) -> list[PickledCall]:
 
     In the place of a pool, settings are meant to stay, and it is other functions' processes that lack them.
     """
-    is_pool = workers.replaces is not ReplacedPool.NONE
-    if is_pool and not (workers.restarts_pool and workers.keeps_changes):
+    rule = workers.what_stays.settings
+    if not (rule.warns or rule.is_tracked):
         return []
     libraries = set(map(top_of, snapshot.modules.libraries)) - packing.libraries_to_reset(snapshot, workers)
     places = [place for place in table.PLACES if top_of(place.module) in libraries and _may_matter(place)]
@@ -54,7 +54,7 @@ def checks(snapshot: Snapshot, workers: Workers) -> list[PickledCall]:
         return []
     parts = call_parts.of_task(snapshot)
     watched = [*_of_process(parts), *_of_libraries(parts, places)]
-    if is_pool:
+    if rule.is_tracked:
         return [PickledCall(pool_state.MadeSetting, *arguments) for arguments in watched]
     return [PickledCall(call_checks.LeftSetting, *arguments) for arguments in (*watched, *_seeds(parts))]
 

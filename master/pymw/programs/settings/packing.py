@@ -216,7 +216,9 @@ def libraries_to_reset(snapshot: Snapshot, workers: Workers) -> set[str]:
     """
     libraries = set(map(top_of, snapshot.modules.libraries)) & in_libraries.PACKAGES_IN_TABLE
     harmless_imports = in_libraries.PACKAGES_IN_TABLE | sys.stdlib_module_names
-    if workers.keeps_changes or not harmless_imports.issuperset(map(top_of, snapshot.modules.unloaded)):
+    if not workers.what_stays.settings.is_undone:
+        return set()
+    if not harmless_imports.issuperset(map(top_of, snapshot.modules.unloaded)):
         return set()
     if libraries and changed_by_tasks.has_caches(snapshot):
         return set()

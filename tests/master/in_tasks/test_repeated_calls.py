@@ -1,0 +1,285 @@
+"""Short calls share a comparison of large variables, and are repeated if it finds a change."""
+
+import json
+import shutil
+import sys
+from pathlib import Path
+
+import pytest
+from pymw_worker.task_process.elements import Elements
+
+from tests.master.programs import write
+from tests.support import warm_python
+from tests.support.soak import more, only_soaking, rounds
+
+HERE = Path(__file__).parent
+on_linux = pytest.mark.only_if(sys.platform == "linux", reason="elsewhere each call is compared")
+
+
+def python(folder, *words):
+    done = warm_python.run([sys.executable, *words], cwd=folder, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stderr
+    return done
+
+
+def seeded(folder, *words):
+    shutil.copy(HERE / "changing_programs.py", folder)
+    return python(folder, "changing_programs.py", *map(str, words))
+
+
+@pytest.mark.slow
+@on_linux
+@pytest.mark.timeout(1200)
+@pytest.mark.parametrize(("interface", "programs"), [("multicore", 25), ("generic", 4)])
+def test_values_and_effects_are_those_of_a_fresh_start_for_each_call(tmp_path, interface, programs):
+    done = seeded(tmp_path, interface, 1, rounds(programs, 20 * programs))
+    assert (done.stdout, done.stderr) == ("", "")
+
+
+@pytest.mark.slow
+@on_linux
+@only_soaking("it tests a test")
+@pytest.mark.parametrize(
+    "fault",
+    ["comparison", "repetition", "loading", "audit hook", "count of writes", "look at channels", "holding"],
+)
+def test_the_seeded_programs_find_a_planted_fault(tmp_path, fault):
+    assert "wrong" in seeded(tmp_path, "multicore", 1, 1000, f"no {fault}").stdout
+
+
+# `begun` is no variable of the program, so it counts the calls that are dropped, too.
+HEAD = """
+import collections, functools, json, os, signal, sys, time, pymw
+from pymw_worker import checkpoint
+LINKS = collections.defaultdict(list, {n: [n] for n in range(50_000)})
+def begin(n):
+    vars(sys).setdefault("begun", []).append(n)
+    size = len(LINKS)
+    if n == 3: LINKS[-1]
+    return size
+def report(call, count=8, chunksize=8, **options):
+    def counted(n): return call(n), sys.begun[:]
+    with pymw.Master(sys.argv[1], max_workers=1, **options) as master:
+        values = list(master.map(counted, range(count), chunksize=chunksize))
+    print(json.dumps([[value for value, _ in values], values[-1][1]]))
+"""
+RIGHT = [50_000] * 8
+
+
+def calls_of(folder, text, interface="multicore"):
+    """Return the values of a program's calls, the calls that have begun, and its stderr."""
+    write(folder, {"main.py": HEAD + text})
+    done = python(folder, "main.py", interface)
+    return *json.loads(done.stdout), done.stderr
+
+
+PRINTING = """
+import logging
+logging.basicConfig(format="%(message)s")
+class Slow(complex):  # to compare, so that calls wait however busy the computer is
+    def __reduce_ex__(self, protocol): return time.sleep(0.1) or (Slow, ())
+LINKS[0].append(Slow())
+def call(n):
+    size = begin(n)
+    print("printed", n, size), logging.warning("logged %d %d", n, size)
+    return len(sys.begun)
+with pymw.Executor(2, interface=sys.argv[1]) as pool:
+    begun = max(pymw.Master.map(pool, call, range(8), chunksize=8))
+print(begun)
+"""
+
+
+@pytest.mark.slow
+@on_linux
+@pytest.mark.parametrize("interface", ["multicore", "generic"])
+def test_the_calls_after_a_change_are_repeated_and_print_and_log_once(tmp_path, interface):
+    write(tmp_path, {"main.py": HEAD + PRINTING})
+    done = python(tmp_path, "main.py", interface)
+    *printed, begun = done.stdout.splitlines()
+    assert sorted(printed) == [f"printed {n} 50000" for n in range(8)]
+    assert sorted(done.stderr.splitlines()) == [f"logged {n} 50000" for n in range(8)]
+    assert 8 < int(begun) < 16
+
+
+@pytest.mark.slow
+def test_no_call_with_the_network_is_repeated(tmp_path):
+    assert calls_of(tmp_path, "report(begin, network=True)", "generic")[:2] == (RIGHT, list(range(8)))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("interface", ["multicore", *more("generic")])
+@pytest.mark.parametrize(
+    "work", ["time.sleep(1.1)", *more("[0 for _ in iter(lambda: time.time() > end, True)]")]
+)
+def test_a_long_call_is_ended_early_instead_of_being_made_twice(tmp_path, work, interface):
+    text = f"""
+def call(n):
+    size, end = begin(n), time.time() + 1.1
+    if n == 4: {work}; sys.begun.append("long")
+    return size
+report(call)
+"""
+    values, begun, _ = calls_of(tmp_path, text, interface)
+    assert (values, begun.count("long")) == (RIGHT, 1)
+
+
+@pytest.mark.slow
+def test_a_long_call_keeps_its_own_alarm_and_holds_up_no_earlier_value(tmp_path):
+    text = """
+def call(n):
+    if n == 150:
+        signal.signal(signal.SIGALRM, lambda *_: sys.exit("the value has not left"))
+        signal.alarm(60)
+        while not os.path.exists("arrived"): time.sleep(0.01)
+        return signal.alarm(0) > 0
+    return len(LINKS) > 0
+with pymw.Master(max_workers=1) as master:
+    values = []
+    for value in master.map(call, range(300), chunksize=1):
+        values.append(value)
+        if len(values) == 150: open("arrived", "w").close()
+print(json.dumps([values, []]))
+"""
+    assert calls_of(tmp_path, text)[0] == [True] * 300
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("interface", ["multicore", *more("generic")])
+def test_a_call_that_catches_everything_has_no_effect_with_a_changed_variable(tmp_path, interface):
+    text = """
+def call(n):
+    size = begin(n)
+    if n == 5:
+        try: os.mkdir(f"size {size}")
+        except: pass
+    return size if n < 7 else [name for name in os.listdir() if name.startswith("size")]
+report(call)
+"""
+    assert calls_of(tmp_path, text, interface)[0] == [*RIGHT[:7], ["size 50000"]]
+
+
+@pytest.mark.slow
+@on_linux
+def test_a_call_in_which_compiled_code_has_written_is_not_repeated_but_doubted(tmp_path):
+    text = """
+def call(n):
+    size = begin(n)
+    if n == 5: os.write(2, b"once\\n")
+    return size
+report(call)
+"""
+    values, _, stderr = calls_of(tmp_path, text)
+    assert values[:5] + values[6:] == RIGHT[1:] and stderr.count("once\n") == 1
+    assert values[5] == RIGHT[5] or "uses LINKS, which an earlier task" in stderr
+
+
+@pytest.mark.slow
+def test_a_checkpoint_has_no_value_of_a_call_that_began_with_a_change(tmp_path):
+    text = """
+def call(n):
+    size = begin(n)
+    if n == 6 and checkpoint.load() is None: checkpoint.save(size)
+    return size if n != 6 else [checkpoint.load(), [value for value, _ in checkpoint.load_calls()[1]]]
+report(call)
+"""
+    assert calls_of(tmp_path, text, "generic")[0][6] == [50_000, RIGHT[:6]]
+
+
+@pytest.mark.slow
+def test_a_failure_that_a_change_has_caused_does_not_end_the_map(tmp_path):
+    assert calls_of(tmp_path, "report(lambda n: {50_000: 50_000}[begin(n)])")[0] == RIGHT
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "cache",
+    [
+        "@functools.cache\ndef size(): return len(LINKS)",
+        "SIZE = None\ndef size():\n global SIZE\n if SIZE is None: SIZE = len(LINKS)\n return SIZE",
+        "import memo\ndef size(): return memo.SIZES.setdefault(0, len(LINKS))",
+    ],
+)
+def test_no_cache_keeps_what_a_dropped_call_has_put_in(tmp_path, cache):
+    write(tmp_path, {"memo.py": "SIZES = {}\n"})
+    assert (
+        calls_of(tmp_path, f"{cache}\nreport(lambda n: begin(n) if n < 5 else begin(n) and size())")[0]
+        == RIGHT
+    )
+
+
+@pytest.mark.slow
+@on_linux
+def test_tasks_that_are_shorter_than_a_comparison_still_come_to_share_one(tmp_path):
+    text = """
+class Slow(complex):
+    def __reduce_ex__(self, protocol):
+        vars(sys)["compared"] = vars(sys).get("compared", 0) + 1
+        return time.sleep(0.04) or (Slow, ())
+ROWS = [Slow(), *range(1000)]
+with pymw.Master(max_workers=1) as master:
+    print(json.dumps([max(master.map(lambda n: len(ROWS) and sys.compared, range(400), chunksize=1)), 0]))
+"""
+    assert calls_of(tmp_path, text)[0] < 200
+
+
+@pytest.mark.slow
+def test_a_finding_fails_its_own_task_and_no_held_one(tmp_path):
+    text = """
+import random
+RNG = random.Random(1)
+def call(n): return len(LINKS) + (n == 150 and RNG.random())
+with pymw.Master(max_workers=1) as master:
+    values = master.map(call, range(300), chunksize=1, errors="return")
+    print(json.dumps([[n for n, value in enumerate(values) if isinstance(value, Exception)], 0]))
+"""
+    assert calls_of(tmp_path, text)[0] == [150]
+
+
+CALLABLES = """
+class Model:
+    def __init__(self): self.rows, self.scale = [[n] for n in range(5000)], None
+    def __setstate__(self, state):
+        vars(self).update(state)
+        vars(sys)["loads"] = vars(sys).get("loads", 0) + 1
+    def predict(self, n):
+        seen = self.rows[0][:], self.scale
+        if n == 30: self.rows[0].append(1)
+        if n == 35 and self.scale is None: self.scale = 2
+        return seen, sys.loads
+def enclosing(model):
+    return lambda n: model.predict(n)
+values, loads = [], []
+with pymw.Master(sys.argv[1], max_workers=1) as master:
+    for call in Model().predict, functools.partial(Model.predict, Model()), enclosing(Model()):
+        pairs = list(master.map(call, range(40), chunksize=40))
+        values += [seen for seen, _ in pairs]
+        loads.append(pairs[-1][1] - pairs[0][1])
+print(json.dumps([values, loads]))
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("interface", ["multicore", "generic"])
+def test_a_large_callable_is_not_copied_for_each_call_and_keeps_no_change(tmp_path, interface):
+    values, loads, _ = calls_of(tmp_path, CALLABLES, interface)
+    assert values == [[[0], None]] * 120 and max(loads) < 39
+
+
+@pytest.mark.parametrize("size", [0, 1000])
+@pytest.mark.parametrize(
+    "change",
+    [
+        "a[0] = 1.0",
+        "b.insert(0, a.pop())",
+        "b[0] = list(b[0])",
+        "d['y'] = d.pop('x')",
+        "e[0] = e.pop(0)",
+        "s.add(2)",
+    ],
+)
+def test_the_quick_comparison_tells_equal_objects_apart_and_sees_moves(change, size):
+    names = {"a": [1], "b": [[]], "d": {"x": 0}, "e": {0: 0, 1: 0}, "s": {1}}
+    elements = Elements([*names.values(), list(range(size))], [])
+    assert elements.are_same()
+    exec(change, names)
+    assert not elements.are_same()

@@ -82,6 +82,13 @@ def name_in_pickles(name):
     return old
 
 
+def mark_series():
+    """Do nothing, as `begin_series` and `end_series` of task_changes.py.
+
+    A bundle's copy of calls.py calls these. If its function has variables, it has its own task_changes, too.
+    """
+
+
 class _Finder(object):
     """Finds and loads the modules of MOVED, as an entry of sys.meta_path: the same objects, not copies."""
 

@@ -27,6 +27,7 @@ stay, and it is the other processes that differ: pool_state.py then gets the var
 import time
 import types
 
+from pymw_worker import old_paths
 from pymw_worker.task_api import series
 from pymw_worker.task_process import call_checks, contents, old_copies, watched_groups
 from pymw_worker.task_process.contents import ABSENT, ADDED, FILLED, OVERWRITTEN
@@ -41,6 +42,8 @@ _MODERATE = 100000  # elements of those that are compared again right after thei
 _HUGE = 1000000  # elements of those that get only that share, even at the end of a series
 
 _assignments = [0]  # how often variables have got the program's values, for whichever function
+
+begin_series = end_series = old_paths.mark_series
 
 
 class Plan(object):

@@ -103,6 +103,13 @@ def test_an_earlier_run_of_own_cores_continues_with_any_value(run):
     assert threads.runs == 0
 
 
+def test_an_earlier_run_of_a_thread_pool_continues_with_any_value(run):
+    for _ in range(2):
+        with concurrent.futures.ThreadPoolExecutor(1) as threads, pymw.Master(threads, run=run) as master:
+            assert master.submit(adder, 1).result(60)(2) == 3
+        forget_origins(run)
+
+
 def test_a_log_cannot_claim_an_origin(tmp_path, run):
     class Liars(Strangers):
         def call(self, task):
@@ -126,6 +133,10 @@ def test_a_log_cannot_claim_an_origin(tmp_path, run):
         ("a volunteer", None, 1, {"pid": "7"}, True),
         (None, "pymw_job", 1, {"pid": "7"}, True),
         (None, None, 2, {"pid": "7"}, True),  # an unfinished attempt has erased the handle
+        (None, None, 1, {"pid": "7", "cpu": "0.1"}, True),  # a stock project behind a user's interface
+        ("7", "pymw_job", 1, {"host": "7"}, True),  # before 1.0.0
+        ("node 7", None, 1, {"python": "3.11"}, True),
+        ("ThreadPoolExecutor-0_0", None, 2, {"elapsed": "0.1"}, False),
         (None, None, 1, {}, True),
     ],
 )

@@ -11,7 +11,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from pymw import ArgumentError
-from pymw.cli import map_arguments, map_columns, table_file
+from pymw.cli import map_arguments, map_columns, table_file, text_lines
 from pymw_worker.wrappers.command import Command
 
 ROWS = [{"temperature": "3.5", "name": "Müller, A."}, {"temperature": "1234.25", "name": "x"}]
@@ -274,3 +274,15 @@ def test_a_byte_order_mark_may_arrive_in_pieces(encoding: str) -> None:
 def test_damaged_text_and_wrong_encodings_are_named(content, encoding, message, tmp_path: Path) -> None:
     with pytest.raises(ArgumentError, match=message):
         read(tmp_path / "t", content, "x", encoding=encoding)
+
+
+@pytest.mark.parametrize(
+    ("saved_as", "given"), [("utf-8-sig", "cp1252"), ("utf-16", "cp1250"), ("utf-32", "utf-32")]
+)
+def test_a_byte_order_mark_overrules_a_code_page(saved_as, given):
+    assert list(text_lines.read("t.csv", ["x\nKraków".encode(saved_as)], given)) == ["x", "Kraków"]
+
+
+def test_damaged_utf_16_is_not_called_utf_8():
+    with pytest.raises(ArgumentError, match=r"line 2 of t\.csv is not UTF-16"):
+        list(text_lines.read("t.csv", ["x\nab".encode("utf-16")[:-1]], ""))

@@ -1,7 +1,8 @@
 """Decodes the tables and lists of `pymw map`, line by line, because standard input may never end.
 
 Without `--encoding` they are UTF-8, or UTF-16 with a byte order mark. No other encoding is guessed: the same
-bytes are Polish in one code page and French in another.
+bytes are Polish in one code page and French in another. A byte order mark overrules a code page, because
+`--encoding` often stays in a command after its table has been saved as UTF-8.
 """
 
 from __future__ import annotations
@@ -19,6 +20,7 @@ from pymw.errors import ArgumentError
 
 _WORKBOOKS = (b"PK\x03\x04", b"\xd0\xcf\x11\xe0")  # .xlsx and .ods, .xls
 _LONGEST_MARK = len(codecs.BOM_UTF8)
+_UNMARKED = "windows-1252"  # any encoding that no byte order mark names
 _UNDECODED = re.compile("[\udc80-\udcff]")  # what "surrogateescape" makes of bytes
 
 
@@ -34,7 +36,9 @@ def read(name: str, pieces: Iterable[bytes], encoding: str, names_files: bool = 
     start = _start_of(pieces)
     if start.startswith(_WORKBOOKS):
         raise ArgumentError(f"{name} is a workbook: save the sheet as CSV")
-    decoder = _decoder(start, encoding)
+    encoding = _encoding_of(start, encoding)
+    characters = codecs.getincrementaldecoder(encoding)("surrogateescape")
+    decoder = io.IncrementalNewlineDecoder(characters, translate=True)
     number, rest = 1, ""
     for piece in itertools.chain([start], filter(None, pieces), [b""]):
         try:
@@ -69,22 +73,23 @@ def _start_of(pieces: Iterator[bytes]) -> bytes:
     return start
 
 
-def _decoder(start: bytes, encoding: str) -> io.IncrementalNewlineDecoder:
-    """Return the decoder of a file that begins like this. Raises ArgumentError."""
+def _encoding_of(start: bytes, given: str) -> str:
+    """Return the encoding of a file that begins like this. Raises ArgumentError."""
     import webencodings  # noqa: PLC0415  other commands don't need it
 
-    # Its own incremental decoder would hold back a first line of one character.
-    _, marked = webencodings.decode(start[:_LONGEST_MARK], "utf-8")
     try:
-        "a".encode(encoding or marked.name)  # this also refuses codecs that are not for text, such as hex
+        "a".encode(given or "utf-8")  # this also refuses codecs that are not for text, such as hex
     except (LookupError, UnicodeError) as error:
-        raise ArgumentError(f"--encoding {encoding} is unknown: name one such as cp1252") from error
-    decoder = codecs.getincrementaldecoder(encoding or marked.name)("surrogateescape")
-    return io.IncrementalNewlineDecoder(decoder, translate=True)
+        raise ArgumentError(f"--encoding {given} is unknown: name one such as cp1252") from error
+    if given and codecs.lookup(given).name.startswith("utf-32"):  # its mark begins like that of UTF-16
+        return given
+    # Its own incremental decoder would hold back a first line of one character.
+    _, marked = webencodings.decode(start[:_LONGEST_MARK], _UNMARKED)
+    return (given or "UTF-8") if marked.name == _UNMARKED else str(marked.name).upper()
 
 
 def _unreadable(name: str, number: int, encoding: str) -> ArgumentError:
     return ArgumentError(
-        f"line {number} of {name} is not {encoding or 'UTF-8'} text: save it as UTF-8, or name its encoding, "
+        f"line {number} of {name} is not {encoding} text: save it as UTF-8, or name its encoding, "
         "such as --encoding cp1252 (Western Europe) or --encoding cp1250 (Central Europe)"
     )

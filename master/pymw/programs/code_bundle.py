@@ -40,7 +40,7 @@ from pymw.programs.large_data.blobs import Blob, Named
 from pymw.programs.large_data.lean_function import LeanFunction
 from pymw.programs.large_data.stored_data import Stored
 from pymw.programs.notices import Workers
-from pymw.programs.own_modules import replaced, unsendable
+from pymw.programs.own_modules import open_files, replaced, unsendable
 from pymw.programs.own_modules.module_origin import is_own, top_of
 from pymw.programs.own_modules.named_modules import FoundModule
 from pymw.programs.own_modules.shipped_modules import Modules
@@ -521,6 +521,8 @@ def _read_program(
         snapshot.named = take_named_part(snapshot, extra, requested, cache.values)
     snapshot.modules.submodules += sorted(imports_for_filters(settings, snapshot))
     snapshot.modules.submodules += sorted(whole_process.modules_to_import(sent_settings.settings))
+    if workers.is_local:
+        open_files.share(snapshot.modules.imported, snapshot.code.names)
     return snapshot, sent_settings
 
 

@@ -21,11 +21,15 @@ class Watched(object):
         self._function = getattr(function, "original", function)  # files/ may have replaced it for a task
         self._places = places
         self._listeners = {}
+        self._diversions = {}
         functools.update_wrapper(self, self._function)
 
     def __call__(self, *args, **kwargs):
+        function = self._function
+        for diversion in list(self._diversions.values()):
+            function = functools.partial(diversion, function)
         try:
-            result = self._function(*args, **kwargs)
+            result = function(*args, **kwargs)
         except Exception:
             sys.exc_info()[1].__traceback__ = sys.exc_info()[2].tb_next  # hides this frame since Python 3.11
             raise
@@ -47,16 +51,27 @@ class Watched(object):
         self._listeners[listener] = None
         self._install()
 
+    def divert(self, key, diversion):
+        """Call a function in the place of Python's, with that one before the arguments."""
+        self._diversions[key] = diversion
+        self._install()
+
+    @property
+    def unwatched(self):
+        """Python's own function."""
+        return self._function
+
     def forget(self, listener):
-        """Undo `listen`."""
+        """Undo `listen`, or `divert` with this key."""
         self._listeners.pop(listener, None)
+        self._diversions.pop(listener, None)
         self._install()
 
     def _install(self):
         for place in self._places:
             holder, name = _resolve(place)
             if self == getattr(holder, name, None):  # other code's replacement stays
-                setattr(holder, name, self if self._listeners else self._function)
+                setattr(holder, name, self if self._listeners or self._diversions else self._function)
 
 
 def _resolve(place):
@@ -70,7 +85,8 @@ def _resolve(place):
 
 def _of_os(name):
     # Before Python 3.11, pathlib has its own references.
-    watched = Watched(getattr(os, name), ["os." + name, "pathlib._normal_accessor." + name])
+    function = getattr(os, name, None)  # not every system has links
+    watched = Watched(function, ["os." + name, "pathlib._normal_accessor." + name])
     watched.__module__ = "os"  # where pickle finds it; the original stays in the module os.name
     return watched
 

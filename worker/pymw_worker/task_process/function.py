@@ -9,6 +9,7 @@ from pymw_worker import names, text
 from pymw_worker.errors import FormatError, ModuleMissing, Unloadable
 from pymw_worker.formats import bundle, details
 from pymw_worker.system import durable, paths
+from pymw_worker.task_api import repeated_imports
 from pymw_worker.task_process import in_wasi, isolation, leaving, left_files, lookups, shared_disk
 from pymw_worker.task_process.loading import Loader
 
@@ -197,10 +198,11 @@ def load_function(code, loader, main):
     Args:
         loader: the Loader of main, the dictionary of the program's __main__.
     """
+    steps = (_load_pickle, code, loader, main) if code.form == bundle.PICKLE else (_load_source, code, main)
+    if code.modules():
+        steps = (repeated_imports.run,) + steps
     try:
-        if code.form == bundle.PICKLE:
-            return guarded("the function " + code.entry, _load_pickle, code, loader, main)
-        return guarded("the function " + code.entry, _load_source, code, main)
+        return guarded("the function " + code.entry, *steps)
     except Unloadable:
         error = sys.exc_info()[1]
         error.details = error.details or details.FUNCTION

@@ -17,6 +17,7 @@ import sys
 import weakref
 
 from pymw_worker import text
+from pymw_worker.task_api import repeated_imports
 from pymw_worker.task_process import library_settings, program_state
 
 _CLOUDPICKLE = "cloudpickle.cloudpickle"
@@ -130,6 +131,8 @@ class Loader(object):
             return self._assign
         if self.state is not None and (module, name) in self.state.named:
             return self.state.named[module, name]  # another thread may have put its own __main__ in place
+        if module not in sys.modules:
+            return repeated_imports.run(self._import, find, module, name)
         return self._import(find, module, name)
 
     def _import(self, find, *names):

@@ -20,5 +20,6 @@ What a worker's import makes of them, so that graph/ can send the difference:
     read_by_import.py   notes the data files that such an import opens
     imported.py         keeps a snapshot of the module as it was then
 
-code_files.py adds the lines of these modules to the tracebacks that come back.
+code_files.py adds the lines of these modules to the tracebacks that come back. open_files.py prepares the
+files to which both the program and its workers write.
 """

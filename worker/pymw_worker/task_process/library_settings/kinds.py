@@ -4,6 +4,7 @@ import functools
 import pickle
 import sys
 
+from pymw_worker.task_api import repeated_imports
 from pymw_worker.task_process.library_settings.place import find
 
 MISSING = object()  # the value of a setting that is not there
@@ -207,7 +208,7 @@ class Registration(Kind):
     def write(self, owner, name, value):
         if value is not None and value not in self._done:
             self._done.add(value)
-            pickle.loads(value)()
+            repeated_imports.run(lambda: pickle.loads(value)())
 
     def describe(self, place):
         words = place.name.split()

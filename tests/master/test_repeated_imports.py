@@ -1,0 +1,51 @@
+"""A worker's import of one of the program's modules leaves the program's files whole."""
+
+import subprocess
+import sys
+
+STUDY = """
+import gzip, logging, os, pathlib, tempfile
+OUT = open("results.csv", "w")
+OUT.write("x,square\\n")
+ARCHIVE = gzip.open("all.gz", "wt")
+pathlib.Path("notes.txt").write_text("begun\\n")
+os.close(os.open("raw", os.O_WRONLY | os.O_CREAT | os.O_TRUNC))
+logging.basicConfig(filename="study.log", filemode="w", format="%(message)s")
+logging.warning("imported")
+
+def rewritten(path, text):
+    pathlib.Path(path).write_text(text)
+    return pathlib.Path(path).read_text()
+
+with tempfile.NamedTemporaryFile() as temporary:
+    assert rewritten(temporary.name, "new") == temporary.read().decode()
+assert [rewritten("input.txt", text) for text in "ab"] == ["a", "b"]
+
+def square(x):
+    OUT.write(f"{x},{x * x}\\n")
+    return OUT.name
+"""
+PROGRAM = """
+import gzip, logging, pathlib, pymw, samples, study
+for name in ("notes.txt", "raw", "samples.txt"):
+    pathlib.Path(name).write_text("the program's")
+logging.warning("before")
+study.ARCHIVE.write("whole")
+study.ARCHIVE.close()
+with pymw.Master(1) as master:
+    assert set(master.map(study.square, range(3))) == {"results.csv"}
+    assert master.submit(bool, samples.Sample()).result()
+study.OUT.write("end\\n")
+assert gzip.decompress(pathlib.Path("all.gz").read_bytes()) == b"whole"
+"""
+
+
+def test_files_that_a_module_opens_for_writing_keep_the_lines_of_the_program(tmp_path):
+    (tmp_path / "study.py").write_text(STUDY)
+    (tmp_path / "samples.py").write_text("open('samples.txt', 'w').close()\nclass Sample: pass\n")
+    (tmp_path / "program.py").write_text(PROGRAM)
+    subprocess.run([sys.executable, "program.py"], cwd=tmp_path, check=True, timeout=120)
+    assert (tmp_path / "results.csv").read_text() == "x,square\n0,0\n1,1\n2,4\nend\n"
+    assert (tmp_path / "study.log").read_text() == "imported\nbefore\n"
+    for name in ("notes.txt", "raw", "samples.txt"):
+        assert (tmp_path / name).read_text() == "the program's"

@@ -1,0 +1,137 @@
+"""Keeps the program's files whole while a worker imports the program's modules again.
+
+    LOG = open("steps.log", "w")       # in a module: each worker would erase what the program has written
+    LOG.write("step,value\\n")          # and would write this line once more
+
+The program's import has done that work. So a repeated import that would truncate an existing file gets a
+scratch file instead. If that is still open when the import ends, it then appends to the real file.
+"""
+
+import os
+import sys
+
+_USUAL_MODE = 438  # 0o666, as `open` creates files
+_imports = {}  # the running _Import of each thread, by the thread's id
+
+try:
+    from _thread import get_ident  # novm
+except ImportError:
+    from thread import get_ident  # novm
+
+
+def run(function, *arguments):
+    """Return function(*arguments), which may import modules that the program has imported."""
+    if sys.version_info < (3, 4) or is_running():  # such a Python is not on the program's computer
+        return function(*arguments)
+    from pymw_worker.task_api.watched_functions import OPEN, OS_OPEN
+
+    current = _imports[get_ident()] = _Import(OS_OPEN.unwatched)
+    OPEN.divert(current, current.open)
+    OS_OPEN.divert(current, current.open_descriptor)
+    try:
+        return function(*arguments)
+    finally:
+        OPEN.forget(current)
+        OS_OPEN.forget(current)
+        del _imports[get_ident()]
+        current.end()
+
+
+def is_running():
+    """Return whether this thread is repeating an import."""
+    return get_ident() in _imports
+
+
+def is_library(path):
+    """Return whether a module's file belongs to Python or to an installed package."""
+    folders = path.replace(os.sep, "/").split("/")
+    if "site-packages" in folders or "dist-packages" in folders or path.startswith("<frozen"):
+        return True
+    return path.startswith(os.path.dirname(getattr(os, "__file__", sys.executable)) + os.sep)
+
+
+class _Import(object):
+    """The files of one import, with those of the modules that it imports in turn."""
+
+    def __init__(self, os_open):
+        self._os_open = os_open
+        self._created = set()  # the real paths of files that did not exist before
+        self._scratch = {}  # the paths of the scratch files, by the real paths that they stand for
+        self._files = []  # (file object, real path) of those that append after the import
+
+    def open(self, original, *args, **kwargs):
+        """Do what `open` does."""
+        if len(args) > 7 or kwargs.get("opener") or not self._is_own_code():
+            return original(*args, **kwargs)
+        opened = []
+
+        def opener(path, flags):
+            opened.append(_real(path))
+            return self._os_open(self._divert(path, flags), flags, _USUAL_MODE)
+
+        file = original(*args, **dict(kwargs, opener=opener))
+        if opened and opened[0] in self._scratch and file.writable():
+            # A library such as gzip or zipfile would append its trailer to the program's file.
+            if hasattr(file, "encoding") or not is_library(sys._getframe(2).f_code.co_filename):
+                self._files.append((file, opened[0]))
+        return file
+
+    def open_descriptor(self, original, path, flags, *args, **kwargs):
+        """Do what `os.open` does."""
+        if kwargs.get("dir_fd") is None and self._is_own_code():
+            path = self._divert(path, flags)
+        return original(path, flags, *args, **kwargs)
+
+    def _is_own_code(self):
+        """Return whether this import runs one of the program's modules. A library may renew its cache."""
+        if _imports.get(get_ident()) is not self:
+            return False
+        frame = sys._getframe()
+        while frame.f_code is not run.__code__:
+            if frame.f_code.co_name == "<module>":
+                return not is_library(frame.f_code.co_filename)
+            frame = frame.f_back
+        return False
+
+    def _divert(self, path, flags):
+        """Return the path to open instead."""
+        real = _real(path)
+        if flags & os.O_CREAT and not os.path.exists(real):
+            self._created.add(real)
+        if real in self._created:
+            return path
+        truncates = flags & os.O_TRUNC and not flags & os.O_EXCL
+        if truncates and real not in self._scratch and os.path.isfile(real):
+            import tempfile
+
+            descriptor, self._scratch[real] = tempfile.mkstemp(prefix="pymw-import-")
+            os.close(descriptor)
+        return self._scratch.get(real, path)
+
+    def end(self):
+        """Let the files that are still open append to the real ones, and remove the scratch files."""
+        for file, real in self._files:
+            try:
+                self._append(file, real)
+            except (ValueError, EnvironmentError):  # it is closed, or the real one cannot be written
+                pass
+        for path in self._scratch.values():
+            try:
+                os.remove(path)
+            except EnvironmentError:  # Windows removes no open file
+                pass
+
+    def _append(self, file, real):
+        file.flush()
+        access = os.O_RDWR if file.readable() else os.O_WRONLY
+        descriptor = self._os_open(real, access | os.O_APPEND | getattr(os, "O_BINARY", 0))
+        try:
+            os.dup2(descriptor, file.fileno(), False)
+        finally:
+            os.close(descriptor)
+        if hasattr(file, "reconfigure"):  # other workers append, too, and none may get to close the file
+            file.reconfigure(line_buffering=True)
+
+
+def _real(path):
+    return os.path.realpath(os.fsdecode(path))  # novm

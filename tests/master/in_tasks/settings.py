@@ -46,5 +46,5 @@ if __name__ == "__main__":
         decimal.getcontext().prec = 10
         assert master.submit(look).result(60)[0] == decimal.Decimal("0.3333333333")
     assert (HERE / "work").read_text() == "done\n"
-    assert (HERE / "messages").read_text().count("hello") == 1
+    assert (HERE / "messages").read_text().count("hello") == (1 if sys.argv[-1] == "generic" else 3)
     print("right")

@@ -12,6 +12,7 @@ import sys
 
 _USUAL_MODE = 438  # 0o666, as `open` creates files
 _imports = {}  # the running _Import of each thread, by the thread's id
+watchers = []  # each is called when an import begins, and returns what to call when it has ended
 
 try:
     from _thread import get_ident  # novm
@@ -25,6 +26,7 @@ def run(function, *arguments):
         return function(*arguments)
     from pymw_worker.task_api.watched_functions import OPEN, OS_OPEN
 
+    endings = [watcher() for watcher in watchers]
     current = _imports[get_ident()] = _Import(OS_OPEN.unwatched)
     OPEN.divert(current, current.open)
     OS_OPEN.divert(current, current.open_descriptor)
@@ -35,6 +37,8 @@ def run(function, *arguments):
         OS_OPEN.forget(current)
         del _imports[get_ident()]
         current.end()
+        for ending in endings:
+            ending()
 
 
 def is_running():

@@ -485,6 +485,7 @@ def _assign(owner, name, value):
         elif name not in owner.get("__pymw_kept__", ()):  # an Executor's initializer has set it
             # The import may have found a substitute for a module that this computer lacks.
             if name not in owner or type(value).__name__ != "Absent":
+                library_settings.follow_handler(owner.get(name), value)
                 owner[name] = value
     elif value is Deleted:
         if name in vars(owner):

@@ -32,7 +32,7 @@ class ProcessOptions:
     """How worker processes behave.
 
     Attributes:
-        shows_output: Whether the program shows the output and logs of tasks while they run.
+        shows_output: Whether the program shows the output of tasks while they run.
         max_tasks: How many tasks a process runs before it is replaced; None: unlimited.
         initializer: The function that each process calls first.
         warns_of_leaks: Whether to warn when the next process is replaced because it has grown.

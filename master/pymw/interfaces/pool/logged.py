@@ -3,9 +3,18 @@
 from __future__ import annotations
 
 import logging
+import os
 import pickle
+import sys
 from collections.abc import Callable, Iterator, Mapping
+from functools import partial
 from typing import Any
+
+from pymw_worker.task_api import repeated_imports
+from pymw_worker.task_process.library_settings import loggers as logger_settings
+
+_PLAIN = (str, int, float, type(None))
+_SENT = "pymw_sent"  # marks a record that has been passed on, for the senders of further loggers
 
 
 def levels() -> dict[str, int]:
@@ -24,11 +33,23 @@ def levels() -> dict[str, int]:
     return {**plain, "": logging.root.level}
 
 
-def forward(levels: Mapping[str, int], send: Callable[[bytes], None], keep: Callable[[str], None]) -> None:
-    """In a worker: send log records to the master, and pass them to `keep` as text."""
-    for name, level in levels.items():
-        logging.getLogger(name).setLevel(level)
-    logging.root.addHandler(_Sender(send, keep))
+def forward(
+    levels: Mapping[str, int] | None, send: Callable[[bytes], None], keep: Callable[[str], None]
+) -> None:
+    """In a worker: send the log records for the program's handlers to the master.
+
+    Args:
+        levels: Those of the program's loggers, if it shows the output of tasks while they run.
+        keep: Gets each record as text, for the task's stderr.
+    """
+    channel = _Channel(send, keep, is_stderr_shown_later=levels is None)
+    logger_settings.send_with(partial(_Sender, channel))
+    if levels:  # also for an initializer, and for functions that get no settings
+        for name, level in levels.items():
+            logging.getLogger(name).setLevel(level)
+        sender = _Sender(channel, False)
+        sender.is_for_program = True
+        logging.root.addHandler(sender)
 
 
 def handle(data: bytes | memoryview) -> None:
@@ -39,7 +60,9 @@ def handle(data: bytes | memoryview) -> None:
         logging.getLogger(record.name).handle(record)
         return
     for name, handler in _handlers(record):
-        if name not in done and record.levelno >= handler.level:
+        if name in done:
+            done.remove(name)
+        elif record.levelno >= handler.level:
             handler.handle(record)
 
 
@@ -48,32 +71,65 @@ def _handlers(record: logging.LogRecord) -> Iterator[tuple[str, logging.Handler]
     logger: logging.Logger | None = logging.getLogger(record.name)
     while logger is not None:
         for handler in logger.handlers:
-            if not isinstance(handler, logging.NullHandler | _Sender):
-                yield f"{logger.name} {type(handler).__name__}", handler
+            if not isinstance(handler, logging.NullHandler):
+                yield f"{logger.name} {logger_settings.name_of(handler)}", handler
         logger = logger.parent if logger.propagate else None
 
 
-class _Sender(logging.Handler):
-    is_for_program = True  # pymw_worker.task_process.library_settings does not change it
+class _Channel:
+    """The way from a worker process to the master."""
 
-    def __init__(self, send: Callable[[bytes], None], keep: Callable[[str], None]) -> None:
-        super().__init__()
+    def __init__(
+        self, send: Callable[[bytes], None], keep: Callable[[str], None], is_stderr_shown_later: bool
+    ) -> None:
         self._send = send
         self._keep = keep
+        self._is_stderr_shown_later = is_stderr_shown_later
+        self._process = os.getpid()
 
-    def emit(self, record: logging.LogRecord) -> None:
+    def pass_on(self, record: logging.LogRecord, text: str) -> None:
         """Send a record, with its message and traceback as text."""
-        text = self.format(record)
-        self._keep(text + "\n")
+        if os.getpid() != self._process:  # a task's fork would mix its bytes with the worker's
+            sys.stderr.write(text + "\n")
+            return
+        handlers = list(_handlers(record))
+        senders = [handler for _, handler in handlers if isinstance(handler, _Sender)]
+        reaches_console = any(each.is_console and record.levelno >= each.level for each in senders)
+        if not (reaches_console and self._is_stderr_shown_later):  # the terminal would show it twice
+            self._keep(text + "\n")
         known: dict[str, Any] = {**vars(record), "msg": record.getMessage(), "args": None, "exc_info": None}
-        done = {name for name, _ in _handlers(record)}  # a module has added them in this process, too
+        # A module has added these in this process, too.
+        done = [name for name, handler in handlers if not isinstance(handler, _Sender)]
         try:
             data = pickle.dumps((known, done))
         except Exception:  # the program has added an object that cannot be pickled
-            data = pickle.dumps(
-                ({name: value for name, value in known.items() if type(value) in _PLAIN}, done)
-            )
+            plain = {name: value for name, value in known.items() if type(value) in _PLAIN}
+            data = pickle.dumps((plain, done))
         self._send(data)
 
 
-_PLAIN = (str, int, float, type(None))
+class _Sender(logging.Handler):
+    """Stands for one of the program's handlers."""
+
+    is_for_program = False  # whether it stays when a function's settings replace the handlers
+
+    def __init__(self, channel: _Channel, is_console: bool) -> None:
+        super().__init__()
+        self._channel = channel
+        self.is_console = is_console
+
+    def emit(self, record: logging.LogRecord) -> None:
+        """Pass a record on, unless another sender has, or the program's own import has logged it."""
+        if hasattr(record, _SENT) or repeated_imports.is_running():
+            return
+        try:
+            self._channel.pass_on(record, self._text_of(record))
+        except Exception:  # as in logging's handlers, a wrong format does not fail the call
+            self.handleError(record)
+        setattr(record, _SENT, True)
+
+    def _text_of(self, record: logging.LogRecord) -> str:
+        try:
+            return self.format(record)
+        except ValueError:  # the format has a field that only a filter in the program adds
+            return logging.Formatter().format(record)

@@ -19,7 +19,7 @@ from pymw_worker.system import durable
 from pymw_worker.task_api import series, written_files
 from pymw_worker.task_process import effects
 
-from pymw.interfaces.pool import batch, frames, variables
+from pymw.interfaces.pool import batch, frames, logged, variables
 from pymw.interfaces.pool.live import TaskFeedback
 from pymw.interfaces.pool.shared import SharedState
 from pymw.interfaces.pool.streams import Streams
@@ -57,7 +57,7 @@ def main(setup: dict[str, Any], initargs: tuple[Any, ...] = ()) -> None:
             master, number: The master's process id, and the number of this worker.
             key: multiprocessing's authkey, if the master has loaded that.
             tracker: The pipe to the master's resource tracker, if it uses shared memory.
-            shown: The levels of the master's loggers; None if it does not show tasks' output and logs.
+            shown: The levels of the master's loggers; None if it does not show tasks' output at once.
             initializer: The arguments of `Runner.initialize`.
             shared objects: The objects that a fork shares with the program, by id.
             variables: The variables with such objects that cannot be sent, which a fork keeps whole.
@@ -145,15 +145,14 @@ def _be_child(number: int, master: int, life: int) -> None:
 
 def _streams(shared: SharedState, connection: frames.WorkerEnd, shown: dict[str, int] | None) -> Streams:
     if shown is None:
-        return Streams(shared)
-    streams = Streams(shared, lambda number, data: connection.send(batch.PRINTED[number], data))
-    if shown:
-        from pymw.interfaces.pool import logged  # noqa: PLC0415
+        streams = Streams(shared)
+    else:
+        streams = Streams(shared, lambda number, data: connection.send(batch.PRINTED[number], data))
 
-        def send(record: bytes) -> None:
-            series.hold(partial(connection.send, batch.LOGGED, record), len(record))
+    def send(record: bytes) -> None:
+        series.hold(partial(connection.send, batch.LOGGED, record), len(record))
 
-        logged.forward(shown, send, partial(streams.keep, 1))
+    logged.forward(shown, send, partial(streams.keep, 1))
     return streams
 
 

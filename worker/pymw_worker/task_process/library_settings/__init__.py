@@ -20,10 +20,11 @@ threads, so a kind reads a library's table from a copy.
 Stored bundles of earlier releases call `Settings(packed).put_all()` and `leave()`.
 """
 
-from pymw_worker.task_process.library_settings import in_force
+from pymw_worker.task_process.library_settings import in_force, loggers
 
 Settings = in_force.LibrarySettings
 leave = in_force.process.leave
 importing = in_force.process.importing
 keep_changes = in_force.process.keep_changes
+follow_handler = loggers.follow
 holds_filters = in_force.process.holds_filters

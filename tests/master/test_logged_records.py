@@ -1,0 +1,57 @@
+"""What tasks log reaches the program's handlers once, and a module's own handlers work in the task."""
+
+import subprocess
+import sys
+
+import pytest
+
+LAB = """
+import io, logging
+log = logging.getLogger("lab")
+log.setLevel("INFO")
+
+class Collector(logging.Handler):
+    def __init__(self):
+        super().__init__()
+        self.lines = []
+    def emit(self, record):
+        self.lines.append(record.getMessage())
+
+COLLECTOR, TEXT = Collector(), io.StringIO()
+log.addHandler(COLLECTOR)
+log.addHandler(logging.StreamHandler(TEXT))
+log.addHandler(logging.FileHandler("lab.log", "w", delay=True))
+
+def work(x):
+    log.info("call %d", x)
+    logging.getLogger("apart").warning("apart %d", x)
+    return COLLECTOR.lines[-1], TEXT.getvalue().splitlines()[-1]
+"""
+PROGRAM = """
+import logging, sys, lab, pymw
+logging.basicConfig(format="%(message)s", handlers=[logging.FileHandler("all.log"), logging.StreamHandler()])
+apart = logging.getLogger("apart")
+apart.propagate = False
+apart.addHandler(logging.FileHandler("apart.log"))
+with eval(sys.argv[1]) as pool:
+    assert pool.submit(abs, -1).result() == 1
+    assert list(pool.map(lab.work, [0, 1])) == [("call 0", "call 0"), ("call 1", "call 1")]
+    lab.log.info("between")
+    assert pool.submit(lab.work, 2).result() == ("call 2", "call 2")
+"""
+
+
+@pytest.mark.parametrize("pool", ["Master(1, progress=True)", "Executor(1)", "Master('generic')"])
+def test_records_reach_each_handler_once(tmp_path, pool):
+    (tmp_path / "lab.py").write_text(LAB)
+    (tmp_path / "program.py").write_text(PROGRAM)
+    command = [sys.executable, "program.py", f"pymw.{pool}"]
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=120, check=False)
+    assert done.returncode == 0, done.stderr
+    if "generic" in pool:
+        assert (tmp_path / "lab.log").read_text() == "between\n"
+        return
+    for name in ("lab.log", "all.log"):
+        assert (tmp_path / name).read_text() == "call 0\ncall 1\nbetween\ncall 2\n"
+    assert (tmp_path / "apart.log").read_text() == "apart 0\napart 1\napart 2\n"
+    assert (done.stdout + done.stderr).count("call 1") == 1

@@ -19,14 +19,14 @@ from tests.support.waiting import wait_for
 pytestmark = pytest.mark.slow
 
 UNLIKE = """
-import datetime, math, pkgutil, sys
+import math, os, pkgutil, sys
 import pymw
 
 def plugins(prefix):
     return sorted(each.name for each in pkgutil.iter_modules() if each.name.startswith(prefix))
 
-def local_time(stamp):
-    return str(datetime.datetime.fromtimestamp(stamp))
+def unit(_):
+    return os.path.expandvars("$LAB_UNIT")
 
 def fallback(_):
     try:
@@ -40,7 +40,7 @@ def right(x):
 
 with pymw.Master("boinc", project=sys.argv[1], spot_check=True) as master:
     master.submit(plugins, "lab_plugin_")
-    master.submit(local_time, 0)
+    master.submit(unit, 0)
     master.submit(fallback, 0)
     list(master.map(right, range(20)))
 """
@@ -81,7 +81,7 @@ def messages_of(lab, program, *words):
     folder = lab.folder / "study"
     write(folder, {"program.py": program, "lab_plugin_a.py": ""})
     command = [sys.executable, "program.py", lab.project.folder, *words]
-    variables = {**os.environ, "TZ": "JST-9"}
+    variables = {**os.environ, "LAB_UNIT": "mm"}
     with lab.explaining():
         done = subprocess.run(
             command, cwd=folder, env=variables, capture_output=True, text=True, timeout=280, check=False
@@ -93,8 +93,8 @@ def messages_of(lab, program, *words):
 
 def test_functions_that_depend_on_their_computer_are_found(lab_with_layers):
     messages = messages_of(lab_with_layers, UNLIKE)
-    assert "local_time(0) differs on computer 1 (x86_64-pc-linux-gnu, Python 3." in messages
-    assert "value is '1970-01-01 00:00:00' there, and '1970-01-01 09:00:00' here" in messages
+    assert "unit(0) differs on computer 1 (x86_64-pc-linux-gnu, Python 3." in messages
+    assert "value is '$LAB_UNIT' there, and 'mm' here" in messages
     assert "value is [] there, and ['lab_plugin_a'] here" in messages
     assert "value is 'plain' there, and 'curses' here" in messages
     assert "1 value agreed (1 from x86_64-pc-linux-gnu), 3 differed" in messages

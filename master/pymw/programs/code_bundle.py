@@ -46,7 +46,7 @@ from pymw.programs.own_modules.named_modules import FoundModule
 from pymw.programs.own_modules.shipped_modules import Modules
 from pymw.programs.own_modules.source_imports import Import
 from pymw.programs.own_modules.sources import Sources
-from pymw.programs.settings import values, whole_process
+from pymw.programs.settings import time_zone, values, whole_process
 from pymw.programs.settings.packing import PackedSettings, imports_for_filters
 from pymw.programs.settings.values import Settings
 from pymw.system.files import write as write_file
@@ -590,7 +590,7 @@ def _pack(
             needed.required,
             cloudpickle_version,
             needed.compiled,
-            files.facts,
+            files.facts | time_zone.facts(),
         )
         digest = bundle.read(data).digest
     except FormatError as error:

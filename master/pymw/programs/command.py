@@ -36,6 +36,7 @@ from pymw.files.data_files import DataFiles
 from pymw.files.file_names import name_inside
 from pymw.programs.changes import fingerprint
 from pymw.programs.code_bundle import CodeBundle
+from pymw.programs.settings import time_zone
 
 _FILES_KEYWORD = "pymw_files"  # the argument in which a call has its files
 _PYTHON = "3.6-"
@@ -274,7 +275,7 @@ class Command:
                 _PYTHON,
                 source.encode(),
                 files=files.contents,
-                file_facts=files.facts,
+                file_facts=files.facts | time_zone.facts(),
             )
         except FormatError as error:
             raise FunctionError(f"the command {self.__name__} cannot be sent: {error}") from error

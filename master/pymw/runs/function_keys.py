@@ -9,6 +9,7 @@ from pymw_packager.warn_once import WarnOnce
 from pymw.interfaces import task_imports
 from pymw.programs.changes import fingerprint
 from pymw.programs.code_bundle import CodeBundle
+from pymw.programs.settings import time_zone
 from pymw.runs import earlier_keys
 from pymw.runs.store import Store
 from pymw.system import doubts
@@ -58,7 +59,18 @@ class FunctionKeys:
                 source and fingerprint.of_parts([source, stated]),
             )
         self.compare_packages(key, bundle, options)
+        self._compare_zone(key)
         return key, source
+
+    def _compare_zone(self, key: bytes) -> None:
+        """Warn if a function's stored results are from another time zone than this program has."""
+        name, zone = f"time zone of {key.hex()}", time_zone.current().name
+        before = self._store.setting(name)
+        if before not in ("", zone) and self._store.has_results(key):
+            advice = "start a new run to compute them again"
+            self._doubts.warn(f"using results from the time zone {before}, not {zone}: {advice}")
+        elif before != zone:
+            self._store.set(name, zone)
 
     def _other_packages(self, key: bytes, entry: str, options: Options) -> str:
         """Return the option `packages` as text, if the function's first tasks had another; otherwise "".

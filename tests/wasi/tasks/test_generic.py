@@ -1,5 +1,8 @@
 """Tasks with runtime="wasi" on this computer: they do what tasks do, and nothing else."""
 
+import os
+import subprocess
+import sys
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
@@ -41,6 +44,23 @@ def test_two_computers_would_see_the_same(master: pymw.Master) -> None:
     first, second = (master.submit(programs.found).result(30) for _ in range(2))
     assert first == second
     assert first[:2] == ("wasi", 2**31 - 1)
+
+
+IN_NEW_YORK = """
+import pymw
+def noon():
+    import datetime, time
+    return datetime.datetime(2026, 7, 1, 12).timestamp(), time.ctime(0)
+with pymw.Master("generic", runtime="wasi") as master:
+    assert master.submit(noon).result(60) == noon() == (1782921600, "Wed Dec 31 19:00:00 1969")
+"""
+
+
+@pytest.mark.slow
+def test_a_task_has_the_time_zone_of_its_program(tmp_path: Path) -> None:
+    (tmp_path / "program.py").write_text(IN_NEW_YORK)
+    variables = {**os.environ, "TZ": "EST5EDT,M3.2.0,M11.1.0"}
+    subprocess.run([sys.executable, "program.py"], cwd=tmp_path, env=variables, check=True, timeout=120)
 
 
 def test_each_task_draws_other_numbers(master: pymw.Master) -> None:

@@ -27,6 +27,7 @@ SYMLINKS = "symlinks"
 _OF_FILES = (EXECUTABLE, FIRST_IN_PATH, TIMES, LARGE, SYMLINKS)
 # A fact of bundles that stay on the master's computer: the paths of those large files, in order.
 PATHS = "paths"
+TIME_ZONE = "time-zone"  # the program's, unless that is UTC
 
 
 class Bundle(object):
@@ -38,12 +39,14 @@ class Bundle(object):
         python: the versions that it can run under ("3.11", "3.6-", "2.7-3.12").
         requires: a list of modules that must be importable.
         digest: SHA-256 of the manifest.
+        time_zone: the fact TIME_ZONE, or None.
         file_facts: its facts about data files, as `pack` takes them.
     """
 
     def __init__(self, box):
         self._box = box
         self.digest = box.digest
+        self.time_zone = box.facts.get(TIME_ZONE)
         self.form = _fact(box, "form")
         self.entry = _fact(box, "entry")
         self.python = _fact(box, "python")

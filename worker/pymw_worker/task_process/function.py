@@ -10,7 +10,7 @@ from pymw_worker.errors import FormatError, ModuleMissing, Unloadable
 from pymw_worker.formats import bundle, details
 from pymw_worker.system import durable, paths
 from pymw_worker.task_api import repeated_imports
-from pymw_worker.task_process import in_wasi, isolation, leaving, left_files, lookups, shared_disk
+from pymw_worker.task_process import in_wasi, isolation, leaving, left_files, lookups, shared_disk, time_zone
 from pymw_worker.task_process.loading import Loader
 
 _loaders = []  # that of the task's program
@@ -43,6 +43,8 @@ def load(bundle_path, arguments_path, folder, preloaded=()):
     _folders[:] = [folder]
     if wish:
         shared_disk.enter(wish, code)
+    if code.time_zone:  # before any import: a module may compute a constant with it
+        time_zone.adopt(code.time_zone)
     in_wasi.look_again()
     _forget(preloaded, folder)
     _offer_programs(code, folder)
@@ -69,6 +71,7 @@ def load_next(bundle_path, arguments_path, folder):
     task_arguments, wish = _read_arguments(arguments_path, _functions)
     if wish:
         shared_disk.begin_job(wish)
+    time_zone.renew()
     write_main(folder, "pymw_worker.task_process.function", bundle_path, arguments_path)
     if wish and wish.is_in_place:
         folder = wish.directory

@@ -18,8 +18,8 @@ in_text.py collects 2 and 3 for the whole program, values.py reads the values of
 pickles them for workers. early.py chooses those that unpickling needs, and import_order.py the imports that
 get these. seeds.py finds the one setting that tasks do not get, and forked.py those that a library expects in
 its own pool. left_by_calls.py finds those that one call may leave for the next, and whole_process.py those
-that act even if a task does not import their module.
-program_text.py and blocks.py help the others to read the program's source.
+that act even if a task does not import their module. time_zone.py reads the zone, which is a fact of the
+bundle. program_text.py and blocks.py help the others to read the program's source.
 
 A new library usually needs nothing, because 2 finds its settings. One that 2 misses goes into the table,
 worker/pymw_worker/task_process/library_settings/table.py, whose docstring has the steps.

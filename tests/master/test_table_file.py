@@ -115,6 +115,12 @@ def test_ambiguous_tables_are_refused(text: str, message: str, tmp_path: Path) -
         read(tmp_path / "t", text.encode("utf-8", "surrogateescape"), "x", "y")
 
 
+@pytest.mark.parametrize("text", ["gene,2020\na,1\nGene,n/a\nb,2\n", "gene\na\ngene|2\nb\n"])
+def test_no_row_vanishes_above_one_that_looks_like_the_header(text: str, tmp_path: Path) -> None:
+    with pytest.raises(ArgumentError, match=r"lines 1 and 3 of .* both look like its header"):
+        read(tmp_path / "t", text.encode(), "gene")
+
+
 @pytest.mark.parametrize(
     ("text", "decimal", "expected"),
     [

@@ -38,11 +38,13 @@ class Table:
     """A table's header, and the non-empty lines below it.
 
     Attributes:
+        titles: The lines above the header.
         notes: The warnings of `rows`, for the user.
     """
 
     path: Path
     delimiter: str
+    titles: list[_Line]
     header: _Line
     lines: list[_Line]
     notes: list[str] = field(default_factory=list)
@@ -58,6 +60,7 @@ class Table:
             decimal: The table's decimal separator; "" if its numbers must show that.
         """
         places = {name: self._place(name) for name in names}
+        self._check_titles(names)
         for line in self.lines:
             self._check(line, places)
         if not self.lines:
@@ -86,6 +89,16 @@ class Table:
                 f"{self.path} has {len(places)} columns {name}, in line {self.header.number}: rename one"
             )
         return places[0]
+
+    def _check_titles(self, names: Collection[str]) -> None:
+        """Refuse a title that may be the real header. The rows between the two would vanish."""
+        width = max((len(line.cells) for line in self.lines), default=0)
+        for title in self.titles:
+            if len(title.cells) >= width and all(_places(name, title.cells) for name in names):
+                raise ArgumentError(
+                    f"lines {title.number} and {self.header.number} of {self.path} both look like its "
+                    f"header: remove line {title.number} if it is a title, or else rename its columns"
+                )
 
     def _check(self, line: _Line, places: dict[str, int]) -> None:
         self._check_quotes(line)
@@ -139,7 +152,7 @@ def read(path: Path, names: Collection[str], encoding: str = "") -> Table:
     for delimiter in delimiters:
         if lines := _lines(text, delimiter):
             start = _header_among(lines, words)
-            tables.append(Table(path, delimiter, lines[start], lines[start + 1 :]))
+            tables.append(Table(path, delimiter, lines[:start], lines[start], lines[start + 1 :]))
     if not tables:
         raise ArgumentError(f"{path} is empty")
     return max(tables, key=lambda table: _plausibility(table, words))

@@ -69,6 +69,13 @@ def test_a_number_that_stays_as_text_is_reported(text: str, first: str, tmp_path
     assert table.notes == [f"the column a of {tmp_path / 't'} counts as text, so {first} stays as it is"]
 
 
+@pytest.mark.parametrize(("cell", "notes"), [("Main Street\nBonn, Germany", 1), ("a\nb\nc, d", 0)])
+def test_a_cell_may_have_several_lines(cell: str, notes: int, tmp_path: Path) -> None:
+    (tmp_path / "t").write_text(f'x,y\n1,"{cell}"\n')
+    table = table_file.read(tmp_path / "t", ["y"])
+    assert table.rows(["y"]) == [{"y": cell}] and len(table.notes) == notes
+
+
 @pytest.mark.parametrize(
     "odd", ["\f", "\v", "\x1c", "\x85", "\u2028", "\u2029", '5" ', "b" * 200_000], ids=range(8)
 )
@@ -99,6 +106,8 @@ def test_a_list_has_the_same_lines_however_it_arrives(parts: list[bytes], size: 
         ("x,y,z\n1,2,3\n,,4\n", "line 3 of .* has no x"),
         ('x,y\n1,"a\n2,b\n3,c\n', "line 2 of .* has a quotation mark"),
         ('x,y\n1,"a\n2,"b"\n3,c\n', "line 2 of .* has a quotation mark"),
+        ('x,y\n1,"a\n2,b\n3,5"\n4,c\n', "lines 2 to 4 of .* look like rows"),
+        ('x\ty\n1\ta\n2\t"\n3\tb\n4\t"\n', "lines 3 to 5 of .* look like rows"),
         ('x,y,z\n1,2,3\n4,5,"a', "line 3 of .* has a quotation mark"),
         ('x\ty\n1\t"a" b\n', "line 2 of .* has a quotation mark"),
         ('"title\nx,y\n1,2\n', "line 1 of .* has a quotation mark"),

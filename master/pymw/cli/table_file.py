@@ -31,6 +31,7 @@ class _Line(NamedTuple):
     number: int
     cells: list[str]
     has_stray_quote: bool = False
+    text: Sequence[str] = ()  # several lines if a quoted cell has them
 
 
 @dataclass
@@ -102,6 +103,7 @@ class Table:
 
     def _check(self, line: _Line, places: dict[str, int]) -> None:
         self._check_quotes(line)
+        self._check_joined(line)
         where, header = f"line {line.number} of {self.path}", self.header
         if len(line.cells) > len(header.cells):
             raise ArgumentError(
@@ -120,6 +122,26 @@ class Table:
                 f"line {line.number} of {self.path} has a quotation mark that does not close at the end of "
                 'its cell: close it, and write "" for one inside the cell'
             )
+
+    def _check_joined(self, line: _Line) -> None:
+        """Refuse rows that two stray quotation marks have joined, as ditto marks or one for inches do.
+
+        That is valid CSV, but each of its lines has as many cells as the header. Two such lines may well be
+        an address or a remark, so they only get a note.
+        """
+        delimiters = self.header.text[0].count(self.delimiter)
+        if len(line.text) < 2 or not delimiters:
+            return
+        if any(text.count(self.delimiter) != delimiters for text in line.text if text.strip()):
+            return
+        where = f"lines {line.number} to {line.number + len(line.text) - 1} of {self.path}"
+        if sum(bool(text.strip()) for text in line.text) > 2:
+            raise ArgumentError(
+                f"{where} look like rows, but quotation marks join them into one: remove these marks, or "
+                "write that cell in one line"
+            )
+        if not self.notes:
+            self.notes.append(f"{where} are one row, because a cell in quotation marks spans them")
 
     def _plain(self, name: str, column: Sequence[str], separators: frozenset[str]) -> list[str]:
         """Return a column with plain numbers. Raises ArgumentError if the separators would disagree."""
@@ -217,7 +239,8 @@ def _parse(text: list[str], delimiter: str) -> Iterator[_Line]:
         while cells and not cells[-1]:
             cells.pop()
         if cells:
-            yield _Line(start + 1, cells, _has_stray_quote(text[start : reader.line_num], delimiter))
+            written = text[start : reader.line_num]
+            yield _Line(start + 1, cells, _has_stray_quote(written, delimiter), written)
         start = reader.line_num
 
 

@@ -12,7 +12,7 @@ from collections.abc import Iterable, Sequence
 COMMA, POINT = ",", "."
 _EITHER = frozenset({COMMA, POINT})
 _NUMBERS = {
-    COMMA: re.compile(r"[+-]?(\d+|[1-9]\d{0,2}(\.\d{3})+)(,\d+)?([eE][+-]?\d+)?"),
+    COMMA: re.compile(r"[+-]?(\d+|[1-9]\d{0,2}(\.\d{3})+|(?=,))(,\d+)?([eE][+-]?\d+)?"),
     POINT: re.compile(r"[+-]?(\d+|[1-9]\d{0,2}(,\d{3})+|(?=\.))(\.\d+)?([eE][+-]?\d+)?"),
 }
 _ADDRESS = re.compile(r"(?:(?:25[0-5]|2[0-4]\d|1?\d?\d)(?:\.|\Z)){4}")  # of IPv4

@@ -214,6 +214,8 @@ def command_line(tmp_path: Path, *words: str, shell: bool = False) -> list[str]:
             "{{learning-rate}} {{n}} {{learning-rat}} {{a-b}} {n}",
             "{learning-rate} {n} {learning-rat} {{a-b}} 10",
         ),
+        ("{{weight-decay}} {{λ}} {a-z} {n}", "{weight-decay} {λ} {a-z} 10"),
+        ('print(f"{end-start}", {n})', 'print(f"{end-start}", 10)'),
         ('{n++} {$n} { n } {print $1} {"n": {n}} {1..3}', '{n++} {$n} { n } {print $1} {"n": 10} {1..3}'),
     ],
 )
@@ -231,6 +233,8 @@ def test_the_shell_keeps_its_variables(tmp_path: Path) -> None:
     [
         (["{n}", "{learning-rat}"], "no column learning-rat; line 1 has .* write {{learning-rat}}"),
         (["{n}", "{batch", "size}"], "split {batch size} into words"),
+        (["{n}", "--decay={weight-decay}"], "no column weight-decay;"),
+        (["{n}", "{λ:.1f}"], "no column λ;"),
         (["{1}"], "no column 1;"),
         (["{speed:.1f}"], "no column speed;"),
     ],

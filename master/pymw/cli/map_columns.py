@@ -21,6 +21,7 @@ from pymw.errors import ArgumentError
 _BRACES = re.compile(r"\{\{(?P<escaped>[^{}]+)\}\}|\{(?P<name>[^{}]+)\}")
 _WITH_FORMAT = re.compile(r"(.+?)(:[^{}\s]*)", re.DOTALL)
 _LIKE_A_NAME = re.compile(r"[\w./][\w ./()-]*[\w)]")  # unlike most code and JSON
+_WITH_HYPHENS = re.compile(r"[^\W\d]\w+(-\w+)+")
 _LIKENESS = 0.85  # of a misspelled name, by difflib
 
 
@@ -60,14 +61,14 @@ class _Rewriter:
 
     def replace(self, braces: re.Match[str]) -> str:
         if escaped := braces["escaped"]:
-            is_ours = not FIELD.search(braces[0]) and self._resembles_column(_text(escaped))
+            is_ours = not FIELD.search(braces[0]) and self._resembles_column(_text(escaped), braces.string)
             return f"{{{escaped}}}" if is_ours else braces[0]
         if not _may_be_column(braces, self._shell):
             return braces[0]
         name, form = self._split(_text(braces["name"]))
         if self._table.has(name) or (FIELD.fullmatch(braces[0]) and name[0] != ":"):
             return f"{{{self._field(name)}{form}}}"  # the table reports a name that it lacks
-        if self._resembles_column(name):
+        if self._resembles_column(name, braces.string):
             raise ArgumentError(
                 f"{self._table.missing(name)}. If {braces[0]} is text for the program, write {{{braces[0]}}}"
             )
@@ -81,9 +82,13 @@ class _Rewriter:
         match = _WITH_FORMAT.fullmatch(text)
         return (match[1], match[2]) if match else (text, "")
 
-    def _resembles_column(self, text: str) -> bool:
+    def _resembles_column(self, text: str, word: str) -> bool:
+        """Return whether a text in braces, within this word of the command, is meant as a column."""
         name, _ = self._split(text)
-        if self._table.has(name):
+        if self._table.has(name) or (name.isidentifier() and not name.isascii()):
+            return True
+        has_strings = "'" in word or '"' in word  # as in print(f"{end-start}")
+        if _WITH_HYPHENS.fullmatch(name) and not has_strings:
             return True
         if not _LIKE_A_NAME.fullmatch(name):
             return False

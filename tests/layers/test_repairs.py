@@ -167,6 +167,27 @@ def test_a_missing_file_comes_before_a_package_that_was_only_tried(
         assert "speedup" not in note + caplog.text
 
 
+WITH_A_CACHE = """
+import importlib.util
+
+def compute():
+    if not importlib.util.find_spec("col" + "umns"):
+        raise ValueError("no engine is installed")
+    return "computed"
+
+def add(name):
+    try:
+        return open(name).read()
+    except FileNotFoundError:
+        return compute()
+"""
+
+
+def test_a_missing_file_that_the_task_has_caught_hides_no_package(master, index, site):
+    install(site, index.add("frames", files={"frames/__init__.py": WITH_A_CACHE}))
+    assert master.submit(add, "cache").result(SOON) == "computed"
+
+
 WITH_A_BUG = """
 try:
     import speedup

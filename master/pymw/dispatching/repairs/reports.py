@@ -28,6 +28,7 @@ _NO_FILE = re.compile(r"FileNotFoundError|no.?such.?file", re.IGNORECASE)
 _OS_ERROR = re.compile(r"^(OSError|[\w.]*EntryNotFoundError)\b", re.MULTILINE)
 _OF_LIBRARY = re.compile(r"\.(so|dll|dylib)\b", re.IGNORECASE)
 _UNINDENTED = re.compile(r"^\S.*", re.MULTILINE)
+_HANDLED = "\nDuring handling of the above exception, another exception occurred:\n"  # Python's words
 _IN_STDERR = re.compile(rf"^{re.escape(missing_list.LINE)}(.*)", re.MULTILINE)
 # The worker cannot watch other programs, such as a shell or a second Python.
 _MESSAGES = (
@@ -126,7 +127,12 @@ def named_by_exception(end: Ending, reported: Iterable[Lack]) -> list[Lack]:
 
 
 def _messages(end: Ending) -> str:
-    return "\n".join([end.message[-_SEARCHED:], *_UNINDENTED.findall(end.traceback[-_SEARCHED:])])
+    """Return the messages of the exception and its causes.
+
+    Not of those that the task has caught: after `except FileNotFoundError`, it often computes the file.
+    """
+    _, _, traceback = end.traceback[-_SEARCHED:].rpartition(_HANDLED)
+    return "\n".join([end.message[-_SEARCHED:], *_UNINDENTED.findall(traceback)])
 
 
 def _possible_plug_ins(end: Ending) -> list[Lack]:

@@ -186,7 +186,13 @@ def test_what_the_csv_module_writes_keeps_its_rows(rows, delimiter, tmp_path_fac
     rows = [(first or "0", second or "0") for first, second in rows]
     stream = io.StringIO()
     csv.writer(stream, delimiter=delimiter).writerows([("x", "y"), *rows])
-    found = read(tmp_path_factory.getbasetemp() / "any", stream.getvalue().encode(), "x", "y", decimal=".")
+    path = tmp_path_factory.getbasetemp() / "any"
+    try:
+        found = read(path, stream.getvalue().encode(), "x", "y", decimal=".")
+    except ArgumentError as error:
+        assert "look like rows" in str(error)
+        assert any(min(text.count("\n"), text.count(delimiter)) >= 2 for text in map("".join, rows))
+        return
     assert len(found) == len(rows)
     for row, cells in zip(found, rows, strict=True):
         for cell, written in zip(row.values(), cells, strict=True):

@@ -27,6 +27,8 @@ function, argument = functools.partial(digits, THIRD / 7), THIRD / 11
 with pymw.Master(sys.argv[1], max_workers=1) as master:
     for mp.dps in (100, 30, 15, 5):
         assert master.submit(function, argument).result() == function(argument), mp.dps
+        *numbers, column = master.submit(lambda: (THIRD, NUMBERS[1], MATRIX)).result()
+        assert (*numbers, column[0]) == (THIRD, NUMBERS[1], THIRD), mp.dps
 """
 
 

@@ -16,10 +16,12 @@ import numpy as np
 import pandas as pd
 import pymw
 import pytest
+from pymw import results
 from pymw.interfaces.pool import returned
 from pymw.programs.changes.key_pickler import Hashing, KeyPickler
 from pymw.programs.pickles import pickling
-from pymw_worker.pickling import added_attributes, lost_classes, omitted_attributes
+from pymw.results.untrusted import stand_ins
+from pymw_worker.pickling import added_attributes, lost_classes, omitted_attributes, returned_parts
 from pymw_worker.task_process.contents import Contents
 
 from tests.master.programs import run_program, write
@@ -165,8 +167,31 @@ def test_a_returned_value_reports_only_what_it_loses(kind, portable, lost):
     returned.dumps(value, portable)
     assert not lost
     value.origin = "lab"
-    returned.dumps({"fits": [SimpleNamespace(data=value)]}, portable)
-    assert lost == [f"{type(value).__name__}.origin"]
+    copy = pickle.loads(returned.dumps({"fits": [SimpleNamespace(data=value)]}, portable))["fits"][0].data
+    arrives = not portable or kind in ("frame", "series")
+    assert getattr(copy, "origin", None) == ("lab" if arrives else None) and repr(copy) == repr(value)
+    assert lost == ([] if arrives else [f"{type(value).__name__}.origin"])
+
+
+@pytest.mark.parametrize("portable", [False, True])
+def test_a_returned_table_has_all_attributes_that_can_be_pickled(portable, lost):
+    table = MAKERS["frame"]()
+    vars(table).update(unit="mm", whole=table, guard=threading.Lock())
+    read = results.read_untrusted if portable else results.read_trusted
+    data = returned.dumps(table, portable)
+    copy = read(data)
+    assert (copy.unit, copy.whole is copy, list(copy.a), lost) == ("mm", True, [1, 2], ["DataFrame.guard"])
+    assert stand_ins.describe(data, {}).state["unit"] == "mm"
+
+
+@pytest.mark.parametrize("attributes", [{"sum": 1}, {"_mgr": 1}, {"index": 1}, {"f": int}, {1: 1}, [1]])
+def test_a_stranger_gives_a_table_only_data(attributes):
+    class Forged:
+        def __reduce__(self):
+            return returned_parts.restore, (MAKERS["frame"](), attributes)
+
+    with pytest.raises(pymw.UntrustedResult):
+        results.read_untrusted(returned.dumps(Forged(), portable=True))
 
 
 class Model:
@@ -193,7 +218,8 @@ def test_a_method_in_the_place_of_another_arrives_and_its_loss_is_reported(maste
     table = Weighted({"a": [1, 2, 3]})
     table.sum = table.weighted_sum
     assert master.submit(lambda: table.sum()).result() == 14  # noqa: PLW0108  the table must be a variable
-    returned.dumps(table)
+    assert pickle.loads(returned.dumps(table)).sum() == 14
+    returned.dumps(table, portable=True)
     assert lost == ["Weighted.sum"]
 
 
@@ -212,10 +238,10 @@ def test_only_what_an_accessor_has_cached_belongs_to_pandas(monkeypatch):
 
 def test_an_attribute_that_the_constructor_sets_again_is_not_lost(lost):
     tally = Tally("aab")
-    returned.dumps(tally)
+    returned.dumps(tally, portable=True)
     assert not lost
     tally.unit = "mm"
-    returned.dumps(tally)
+    returned.dumps(tally, portable=True)
     assert lost == ["Tally.unit"]
     assert pickle.loads(pickling.dumps(tally)[0]).unit == "mm"
 
@@ -342,8 +368,17 @@ def test_a_copy_has_its_class_or_is_reported(kind, lost):
     assert lost_classes.is_lost(value) == is_lost == (type(value) in references.lost_classes)
     for portable in (False, True):
         returned.dumps([value], portable)
-        assert set(lost) == ({f"{type(value).__name__}.__class__"} if is_lost else set())
+        is_reported = is_lost and kind not in ("number", "text")
+        assert set(lost) == ({f"{type(value).__name__}.__class__"} if is_reported else set())
         lost.clear()
+
+
+@pytest.mark.parametrize("portable", [False, True])
+def test_a_returned_subclass_of_a_number_keeps_its_class(portable):
+    data = returned.dumps({Celsius(20.5): Label("a")}, portable)
+    ((number, label),) = (results.read_untrusted if portable else results.read_trusted)(data).items()
+    assert (type(number), number, type(label), label) == (Celsius, 20.5, Label, "a")
+    assert stand_ins.describe(data, {}) == {20.5: "a"}
 
 
 def test_a_lost_class_is_a_doubt_on_each_way(master):

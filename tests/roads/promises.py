@@ -653,7 +653,7 @@ def identities_and_attributes(trip: Trip) -> None:
         "class Rules:\n    @staticmethod\n    def double(x): return 2 * x\n"
     )
     trip.run("""
-        import numpy
+        import numpy, threading
         from rules import Rules
 
         def with_unit(unit):
@@ -667,7 +667,7 @@ def identities_and_attributes(trip: Trip) -> None:
             number, rule, times = argument
             begin(number)
             assert rule is Rules.double
-            return with_unit("kg") if number == 1 else (LENGTHS.unit, times.unit)
+            return with_unit(threading.Lock()) if number == 1 else (LENGTHS.unit, times.unit)
 
         driver.ARGUMENTS = [(number, Rules.double, with_unit(number)) for number in driver.NUMBERS]
         driver.run(call)

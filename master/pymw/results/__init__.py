@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import importlib
 import io
 import pickle
+import sys
 import threading
 from collections.abc import Callable, Iterable, Sequence
 from functools import cached_property
@@ -24,6 +26,8 @@ Reader = Callable[[bytes], Any]
 raised.substitute = errors.TaskError  # type: ignore[assignment]
 _cause, _context = (BaseException.__dict__[name] for name in ("__cause__", "__context__"))
 _PYTHON_2 = b"\x80\x02"  # protocol 2, its newest: one type for text and bytes
+_MPMATH = "mpmath.ctx_mp_python"
+_SEARCHED_BYTES = 1 << 20  # a longer pickle is searched for that name only if the program has the module
 
 # Statuses of endings without value or exception: the error class, and what the user can do.
 _FAILURES: dict[str, tuple[type[errors.TaskError], str]] = {
@@ -49,9 +53,15 @@ _UNLOADABLE: dict[str, tuple[type[errors.TaskError], str]] = {
 
 
 class _Unpickler(pickle.Unpickler):
-    """Also finds classes that the program has under another name: Point = namedtuple("Pt", "x y")."""
+    """Also finds classes that the program has under another name: Point = namedtuple("Pt", "x y").
+
+    And it keeps all digits of mpmath's numbers, whose own functions round them to the present precision.
+    """
 
     def find_class(self, module: str, name: str) -> Any:
+        if module == _MPMATH and name in ("_make_mpf", "_make_mpc"):
+            context = importlib.import_module("mpmath").mp
+            return context.make_mpf if name == "_make_mpf" else lambda *parts: context.make_mpc(parts)
         try:
             return super().find_class(module, name)
         except AttributeError:
@@ -72,6 +82,8 @@ class _Unpickler(pickle.Unpickler):
 def read_trusted(data: bytes, buffers: Sequence[bytes] = ()) -> Any:
     """Return the value of a trusted worker's pickle, from any version of Python. Raises anything."""
     if not data.startswith(_PYTHON_2):
+        if (len(data) < _SEARCHED_BYTES or _MPMATH in sys.modules) and _MPMATH.encode() in data:
+            return _Unpickler(io.BytesIO(data), buffers=buffers).load()
         try:
             return pickle.loads(data, buffers=buffers)
         except AttributeError:  # only now: a find_class in Python would slow down every instance

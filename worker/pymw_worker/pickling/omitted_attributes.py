@@ -1,7 +1,6 @@
 """Reports the attributes that a returned value loses, because their library leaves them out of its pickles.
 
-The master sends such attributes to tasks (added_attributes.py), but the formats of results have no place for
-them.
+A result has those that can be pickled, and from a stranger only those that are data (returned_parts.py).
 """
 
 import types
@@ -22,10 +21,14 @@ def report_to(receiver):
     _receivers[:] = [receiver]
 
 
-def report(value):
-    """Report the attributes that the objects in a returned value lose, as in "DataFrame.unit"."""
+def report(value, sent=()):
+    """Report the attributes that the objects in a returned value lose, as in "DataFrame.unit".
+
+    Args:
+        sent: (id of the object, name) for those that its pickle has.
+    """
     try:
-        names = sorted(_lost_in(value)) if _receivers else []
+        names = sorted(_lost_in(value, sent)) if _receivers else []
     except Exception:  # a check must not fail its task
         return
     for name in names:
@@ -46,7 +49,7 @@ def report_class(kind):
     report_name(kind.__name__ + CLASS)
 
 
-def _lost_in(value):
+def _lost_in(value, sent):
     lost = set()
     seen = {}  # keeping the objects reserves their ids
     is_forgetful = {}  # by the id of a class
@@ -60,7 +63,8 @@ def _lost_in(value):
         if id(kind) not in is_forgetful:
             is_forgetful[id(kind)] = added_attributes.are_possible_in(kind)
         if is_forgetful[id(kind)]:
-            lost.update("%s.%s" % (kind.__name__, name) for name in _lost_by(obj))
+            names = [name for name in _lost_by(obj) if (id(obj), name) not in sent]
+            lost.update("%s.%s" % (kind.__name__, name) for name in names)
         parts = _parts(obj)
         if not _ATOMS.issuperset(map(type, parts)):  # quick for a million numbers
             pending.extend(parts)

@@ -20,6 +20,7 @@ from pymw_worker.pickling import (
     methods,
     molecules,
     raised,
+    returned_parts,
     tables,
     tensors,
     zones,
@@ -46,19 +47,23 @@ class Forms(object):
         copies: the instances.Copies on which reducers try classes' code; None if it must not run.
         forgetful: the classes whose pickles omit the attributes that were added to an instance.
         may_omit_attributes: whether the value has an instance with such an attribute.
+        sent_attributes: (id of the instance, name) for those that the pickle has nevertheless.
 
     Args:
         can_pickle: as in raised.by_name.
         restore: as in values.dumps.
+        can_add: tells whether the value of such an attribute can be pickled; None to add none.
     """
 
-    def __init__(self, can_pickle=None, restore=True):
+    def __init__(self, can_pickle=None, restore=True, can_add=None):
         self.table = pickle.dispatch_table  # that of copyreg; Python 2's pickler in C has no other
         if text.PYTHON_3:
             self.table = self.table.copy()
         self.has_errors = False
         self.forgetful = set()
         self.may_omit_attributes = False
+        self.sent_attributes = set()
+        self._can_add = can_add
         self._can_pickle = can_pickle
         self.copies = instances.Copies() if restore else None
 
@@ -74,9 +79,15 @@ class Forms(object):
         is_mutable = not is_value and (reducer in (None, _method) or reducer in _CHANGEABLE)
         if reducer is None and not is_value:
             reducer = instances.reducer(kind, self.copies)
+        if reducer is not None and self._adds_attributes_to(kind):
+            reducer = returned_parts.of_tables(reducer, self._can_add, self.sent_attributes)
         if reducer is not None:
             self.table[kind] = reducer
         return is_mutable or issubclass(kind, BaseException)
+
+    def _adds_attributes_to(self, kind):
+        is_possible = self._can_add is not None and sys.version_info >= (3, 8)
+        return is_possible and kind in self.forgetful and returned_parts.is_table(kind)
 
     def _reducer(self, kind):
         if raised.has_form(kind):

@@ -30,6 +30,7 @@ from pymw_worker.pickling import (
     added_attributes,
     lost_classes,
     omitted_attributes,
+    returned_parts,
     state_comparison,
     value_paths,
 )
@@ -69,7 +70,7 @@ def dumps(value, restore=True):
     restore: whether __setstate__ and constructors may run on copies (instances.Copies). It must be False for
     a value that a stranger has sent.
     """
-    forms = Forms(None, restore)
+    forms = Forms(None, restore, _can_add)
     try:
         try:
             return _dumps(value, forms)
@@ -78,7 +79,7 @@ def dumps(value, restore=True):
         except:  # includes SystemExit, which the value's own code may raise
             if not forms.has_errors:
                 raise
-            return _dumps(value, Forms(_can_pickle, restore))
+            return _dumps(value, Forms(_can_pickle, restore, _can_add))
     except MemoryError:
         raise
     except:
@@ -114,10 +115,19 @@ def _can_pickle(value):
     return True
 
 
+def _can_add(attribute):
+    """Return whether an attribute's value can be pickled. Unlike `_can_pickle`, it reports no losses."""
+    try:
+        _within_limits(attribute, Forms(None, False))
+    except Exception:
+        return False
+    return True
+
+
 def _dumps(value, forms):
     data = _within_limits(value, forms)
     if forms.may_omit_attributes:
-        omitted_attributes.report(value)
+        omitted_attributes.report(value, forms.sent_attributes)
     if forms.copies is not None and forms.copies.give_up_if_entangled():
         return _within_limits(value, forms)
     return data
@@ -236,6 +246,8 @@ class _Survey(object):
                     _define_by_name(obj)
                     return None
                 changeable[kind] = forms.learn(kind)
+                if kind not in pickle.dispatch_table and _is_number_subclass(obj):
+                    forms.table[kind], changeable[kind] = _number, False
                 may_run_code = forms.copies is not None
                 if may_run_code and kind not in forms.table and lost_classes.is_lost(obj):
                     omitted_attributes.report_class(kind)
@@ -256,6 +268,20 @@ class _Survey(object):
             return None
 
         return look
+
+
+def _is_number_subclass(obj):
+    """Return whether it is of a subclass of numpy's numbers that readers can give it again."""
+    kind = type(obj)
+    if not text.PYTHON_3 or returned_parts.numpy_base(kind) is None:
+        return False
+    return returned_parts.is_plain_number(kind) and returned_parts.keeps_class(obj)
+
+
+def _number(number):
+    for name in getattr(number, "__dict__", ()):
+        omitted_attributes.report_name("%s.%s" % (type(number).__name__, name))
+    return returned_parts.of_number(number)
 
 
 class _RememberingSurvey(_Survey):

@@ -29,11 +29,13 @@ from pymw_worker.pickling import (
     omitted_attributes,
     raised,
     reducers,
+    returned_parts,
     tensors,
     values,
 )
 from pymw_worker.task_process import program_state
 
+from pymw.programs.changes.immutable import ATOMS
 from pymw.programs.pickles import library_members, library_objects, tensor_views
 
 # By class: how to pickle it, or NotImplemented for a class that any program can import.
@@ -81,6 +83,18 @@ def _learn(obj: Any) -> _Kind:
     return kind
 
 
+class _WithoutAttributes:
+    """Stands for an object as its library pickles it."""
+
+    def __init__(self, cls: type, reduction: Any) -> None:
+        self._cls = cls
+        self.reduction = reduction
+
+    @property  # type: ignore[misc]
+    def __class__(self) -> type:  # pickle compares it with the class that the reduction makes
+        return self._cls
+
+
 class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
     """Leaves out the parts of exceptions that `can_pickle` refuses; without it, they raise.
 
@@ -94,15 +108,24 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
         self._can_pickle = can_pickle
         self.has_errors = False
         self.may_omit_attributes = False
+        self.sent_attributes: set[tuple[int, str]] = set()  # the ids of their objects, and their names
         self._has_copied_function = False
+        self.is_trial = False  # it then leaves out added attributes, which may lead back to their object
 
     def reducer_override(self, obj: Any) -> Any:
         """Return how to pickle an object, as in pickle.Pickler."""
         if obj is find_class or obj is read:
             return NotImplemented
+        if type(obj) is _WithoutAttributes:
+            return obj.reduction
         kind = _kinds.get(id(type(obj))) or _learn(obj)
-        if kind.is_forgetful and added_attributes.of(obj):
+        if kind.is_forgetful and (added := added_attributes.of(obj)):
             self.may_omit_attributes = True
+            if not (self.is_trial or kind.is_error or kind.is_lost or kind.cls in copyreg.dispatch_table):
+                return self._with_attributes(obj, obj.__reduce_ex__(self.proto), added)
+        if kind.is_lost and returned_parts.numpy_base(kind.cls) and returned_parts.keeps_class(obj):
+            added = {} if self.is_trial else getattr(obj, "__dict__", {})
+            return self._with_attributes(obj, returned_parts.of_number(obj), added)
         if kind.is_error:
             self.has_errors = True
             return raised.by_class(obj, self._can_pickle)
@@ -122,6 +145,16 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
             return self._reduce(obj)
         finally:
             delattr(obj, slot)
+
+    def _with_attributes(self, obj: Any, reduction: Any, added: dict[str, Any]) -> Any:
+        """Return a reduction with those of the added attributes that can be pickled."""
+        attributes = {name: each for name, each in added.items() if type(each) in ATOMS or _can_pickle(each)}
+        if not attributes:
+            return reduction
+        self.sent_attributes.update((id(obj), name) for name in attributes)
+        if returned_parts.has_state(reduction):
+            reduction = returned_parts.itself, (_WithoutAttributes(type(obj), reduction),)
+        return returned_parts.with_attributes(reduction, attributes)
 
     def _reduce(self, obj: Any) -> Any:
         if type(obj) is _SENTINEL:
@@ -214,9 +247,10 @@ def dumps(value: Any, portable: bool = False, copies: list[bytes] | None = None)
         if copies:
             copies.clear()
         stream = io.BytesIO()
-        _Pickler(stream, _can_pickle).dump(value)
+        pickler = _Pickler(stream, _can_pickle)
+        pickler.dump(value)
     if pickler.may_omit_attributes:
-        omitted_attributes.report(value)
+        omitted_attributes.report(value, pickler.sent_attributes)
     return stream.getvalue()
 
 
@@ -244,8 +278,10 @@ def read(data: bytes, *copies: bytes) -> Any:
 
 
 def _can_pickle(value: Any) -> bool:
+    pickler = _Pickler(io.BytesIO(), None)
+    pickler.is_trial = True
     try:
-        _Pickler(io.BytesIO(), None).dump(value)
+        pickler.dump(value)
     except BaseException:
         return False
     return True

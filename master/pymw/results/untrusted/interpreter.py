@@ -15,7 +15,15 @@ from types import MappingProxyType, SimpleNamespace
 from typing import Any, ClassVar
 
 from pymw.errors import UntrustedResult
-from pymw.results.untrusted import accounting, exceptions, functions, libraries, pandas_values, standard_types
+from pymw.results.untrusted import (
+    accounting,
+    exceptions,
+    functions,
+    libraries,
+    pandas_values,
+    returned_parts,
+    standard_types,
+)
 from pymw.results.untrusted.basic_opcodes import BasicOpcodes, Handler
 from pymw.results.untrusted.classes import Classes
 from pymw.results.untrusted.hashing import Hashing
@@ -98,6 +106,7 @@ class Interpreter(BasicOpcodes):
         self._found: dict[Key, type | None] = {}
         self._incomplete: dict[int, Any] = {}  # by id; instances that have no attributes yet and need some
         self._errors: list[BaseException] = []
+        self._added: list[Any] = []  # the values of tables' attributes, which `_contents` does not reach
         self._arrays = Arrays(self._budget)
 
     def read(self) -> Any:
@@ -110,6 +119,8 @@ class Interpreter(BasicOpcodes):
             raise refusal(type(instance).__name__, "without attributes")
         self._memo = []
         check_depth(value, self._budget, self._contents)
+        if self._added:
+            check_depth(self._added, self._budget, self._contents)
         exceptions.check_length(self._errors, self._budget, self._shown_in)
         return value
 
@@ -173,6 +184,7 @@ class Interpreter(BasicOpcodes):
             **pandas_values.builders(self._budget),
             **exceptions.builders(self._find),
             ("pymw_worker.instances", "furnish"): self._furnish,
+            returned_parts.RESTORE: self._restore,
             ("pymw_worker.instances", "import_module"): self._module,
             ("pymw_worker.instances", "new"): self._new_with_keywords,
         }
@@ -272,6 +284,8 @@ class Interpreter(BasicOpcodes):
             return made
         if called.key == _UNKNOWN_PART and args and type(args[0]) is str:
             raise refusal(args[0], "that PyMW would lose")
+        if called.key == returned_parts.AS_SUBCLASS:
+            return returned_parts.as_subclass(*args)
         if called.key == _SUBCLASS:
             args = self._with_classes(args)
         elif isinstance(args, Arguments) and called.key not in _TAKE_NAMES:
@@ -348,6 +362,12 @@ class Interpreter(BasicOpcodes):
         else:
             self._classes.furnish(made, state)
         self._incomplete.pop(id(made), None)
+
+    def _restore(self, table: Any, attributes: Any) -> None:
+        """Give a table the attributes that the task has added to it."""
+        returned_parts.restore(table, attributes)
+        self._budget.take(_ATTRIBUTE * len(attributes))
+        self._added += attributes.values()
 
     @staticmethod
     def _module(name: Any) -> Any:

@@ -193,6 +193,10 @@ class Rehearsal(Interpreter):
         super()._furnish(made, state)
         self._link(made, [state])
 
+    def _restore(self, table: Any, attributes: Any) -> None:
+        super()._restore(table, attributes)
+        self._link(table, attributes.values())
+
     def _complete(self, made: Any, state: Any) -> None:
         super()._complete(made, state)
         self._link(made, [state])

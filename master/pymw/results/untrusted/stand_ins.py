@@ -8,7 +8,7 @@ from types import MappingProxyType
 from typing import Any
 
 from pymw.errors import UntrustedResult
-from pymw.results.untrusted import standard_types, tensors
+from pymw.results.untrusted import returned_parts, standard_types, tensors
 from pymw.results.untrusted.classes import Classes
 from pymw.results.untrusted.interpreter import Interpreter
 from pymw.results.untrusted.limits import LIMITS
@@ -140,6 +140,10 @@ class _Describer(StandInReader):
         if called.key == ("pymw_worker.instances", "furnish"):
             instance, state = args
             return self._complete(instance, state)
+        if called.key in (returned_parts.ITSELF, returned_parts.AS_SUBCLASS):
+            return args[-1]
+        if called.key == returned_parts.RESTORE:  # an export shows a table or an array without them
+            return self._complete(*args) if isinstance(args[0], StandIn) else None
         if called.key == ("pymw_worker.instances", "new"):
             return self._new_with_keywords(*args)
         build = self._own_builders.get(".".join(called.key)) or self._usual_builders.get(called.key)

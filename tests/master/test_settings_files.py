@@ -10,6 +10,7 @@ import pytest
 from pymw.files import settings
 from pymw.files.named_files import NamedFiles
 from pymw.files.search import Search, Wanted
+from pymw.tasks.options import Options
 
 NAMED = ["data/dark #2.fits", "data/ü.csv"]
 
@@ -57,7 +58,7 @@ def test_without_a_parser_the_words_count(monkeypatch):
 @pytest.mark.parametrize(("end", "warnings"), [("]", 0), (",]", 1)])
 def test_a_warning_says_that_words_have_brought_files(end, warnings, caplog):
     Path("a.toml").write_text(f'all = ["data/old.csv", "results/a.csv",{end}')
-    NamedFiles(Mock(on_volunteers=False)).expect(open, [("a.toml",)], (), lambda name: False)
+    NamedFiles(Mock(on_volunteers=False)).expect(open, [("a.toml",)], Options(), lambda name: False)
     assert caplog.text.count("a.toml for a possible path, because the parser") == warnings
 
 

@@ -12,6 +12,7 @@ from pymw_server.embedded.project import Project
 
 from tests.embedded import filled
 from tests.embedded.browser import Browser, chromium, fits_and_is_readable
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
 
@@ -46,6 +47,7 @@ def sign_in(browser: Browser, url: str, key: str) -> None:
     browser.open(f"{url}owner")
     browser.type("#key", key)
     browser.click("main button")
+    browser.sees("Overview", "h1")
 
 
 def test_the_front_page_fits_a_phone_and_a_desk_by_day_and_night(project: Project, browser: Browser) -> None:
@@ -99,3 +101,14 @@ def test_the_owner_signs_in_sees_why_a_task_failed_and_cancels_another(
         browser.open(f"{url}owner/running")
         browser.sees("The owner's key")
         assert browser.errors() == []
+
+
+def test_the_first_page_of_a_list_keeps_its_batch_and_its_search(project: Project, browser: Browser) -> None:
+    filled.fill(project)
+    with served(project) as url:
+        sign_in(browser, url, project.owner_key())
+        for page in ("all?batch=sweep%2F3", "computers?search=desk-1&errors=1"):
+            browser.open(f"{url}owner/{page}&after=100")
+            browser.click("nav.pages a")
+            wait_for(lambda: "after" not in browser.script("return location.search"), "the first page")
+            assert browser.script("return location.href") == f"{url}owner/{page}"

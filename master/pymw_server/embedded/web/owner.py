@@ -325,14 +325,12 @@ class OwnerPages:
         page, delay = await self._read(
             lambda db: (find(db, after), waiting.of_project(db, self._settings, time.time()))
         )
-        following = {**dict(http.query_params), "after": page.after}
         return self._page(
             template,
             session,
             rows=page.rows,
             delay=delay.text if delay else "",
-            first=not after,
-            next=_next(page, following),
+            **_paging(http, page),
             **content,
         )
 
@@ -357,8 +355,7 @@ class OwnerPages:
             workunit=workunit,
             reasons=reasons,
             attempts=list(zip(page.rows, logs, strict=True)),
-            first=not after,
-            next=_next(page, {"after": page.after}),
+            **_paging(http, page),
         )
 
     async def _cancel(self, http: Request) -> Response:
@@ -428,8 +425,14 @@ class OwnerPages:
         return urlsplit(origin).netloc in {http.headers.get("host"), urlsplit(self._settings.url).netloc}
 
 
-def _next(page: Page, following: dict[str, str]) -> str:
-    return f"?{urlencode(following)}" if page.after else ""
+def _paging(http: Request, page: Page) -> dict[str, Any]:
+    """Return whether a list's page is the first, and the links to others, which keep its filter and order."""
+    choices = {name: value for name, value in http.query_params.items() if name != "after"}
+    return {
+        "first": not http.query_params.get("after"),
+        "first_page": f"?{urlencode(choices)}",
+        "next": f"?{urlencode({**choices, 'after': page.after})}" if page.after else "",
+    }
 
 
 async def _form(http: Request) -> dict[str, str]:

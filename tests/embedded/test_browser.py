@@ -112,3 +112,34 @@ def test_the_first_page_of_a_list_keeps_its_batch_and_its_search(project: Projec
             browser.click("nav.pages a")
             wait_for(lambda: "after" not in browser.script("return location.search"), "the first page")
             assert browser.script("return location.href") == f"{url}owner/{page}"
+
+
+def test_a_button_on_an_outdated_page_works_or_says_why_not(project: Project, browser: Browser) -> None:
+    def press_cancel() -> None:
+        browser.click("details.danger summary")
+        browser.click("button.bad")
+
+    def open_with_earlier_session() -> None:
+        browser.open(f"{url}owner/task/560")
+        tab = browser.tab()
+        browser.show(browser.new_tab())
+        browser.devtools("Network.clearBrowserCookies")
+        sign_in(browser, url, project.owner_key())
+        browser.close_tab()
+        browser.show(tab)
+
+    filled.fill(project)
+    with served(project) as url:
+        sign_in(browser, url, project.owner_key())
+        open_with_earlier_session()
+        press_cancel()
+        browser.sees("Nothing was changed, because that page was from an earlier sign-in")
+        open_with_earlier_session()
+        browser.click("header button")
+        browser.sees("For the owner")
+        sign_in(browser, url, project.owner_key())
+        browser.open(f"{url}owner/task/560")
+        browser.devtools("Network.clearBrowserCookies")
+        press_cancel()
+        browser.sees("Nothing was changed, because you were signed out")
+    assert project.state_of(["sweep_000560"])["sweep_000560"].state != "failure"

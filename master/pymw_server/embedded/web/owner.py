@@ -46,7 +46,14 @@ _REFRESH_SECONDS = 5  # of the first page
 _PROGRAMS = 10  # whose time the first page shows
 _CAUSES = 3  # of failures on the first page
 _ATTEMPTS = 10  # of a workunit on a page, each with a log that may be large
-
+_SIGNED_OUT = "Nothing was changed, because you were signed out. Sign in, and press the button again."
+_OUTDATED_FORM = (
+    "Nothing was changed, because that page was from an earlier sign-in. Open it again, and press its button."
+)
+_FOREIGN_FORM = (
+    "Nothing was changed, because the form came from another address than the project's. Open the page at "
+    "the project's URL, and press its button there."
+)
 
 SESSION_SECONDS = 12 * 3600.0  # that a session lasts
 _MAX_SESSIONS = 100  # sessions, after which the oldest ends
@@ -150,12 +157,12 @@ class OwnerPages:
             ("/computer/{id:int}", self._computer),
             ("/task/{id:int}", self._workunit),
         ]
-        forms = [
+        forms: list[tuple[str, Callable[[Request], Awaitable[Response]]]] = [
             ("/sign_in", self._sign_in),
             ("/sign_out", self._sign_out),
-            ("/cancel", self._cancel),
-            ("/cancel_batch", self._cancel_batch),
-            ("/ban", self._ban),
+            ("/cancel", partial(self._press, self._cancel)),
+            ("/cancel_batch", partial(self._press, self._cancel_batch)),
+            ("/ban", partial(self._press, self._ban)),
         ]
         return [
             *(Route(path + name, page, methods=["GET"]) for name, page in pages),
@@ -175,7 +182,9 @@ class OwnerPages:
             problem = "Too many attempts from this address. Wait a minute."
             return self._render.page("sign_in.html", 429, problem=problem)
         form = await _form(http)
-        if not self._from_here(http) or not same_secret(form.get("key", "").strip(), self._key()):
+        if not self._from_here(http):
+            return self._render.page("sign_in.html", 403, problem=_FOREIGN_FORM)
+        if not same_secret(form.get("key", "").strip(), self._key()):
             log.warning("%s did not sign in: not the owner's key", address)
             return self._render.page("sign_in.html", 403, problem="That is not the owner's key.")
         log.info("%s signed in as the owner", address)
@@ -192,10 +201,12 @@ class OwnerPages:
         return answer
 
     async def _sign_out(self, http: Request) -> Response:
+        """End the session. That needs no form token, so that it also works on a page of an earlier one."""
+        if not self._from_here(http):
+            return self._refusal(http, _FOREIGN_FORM)
+        self._sessions.end(http.cookies.get(COOKIE, ""))
         answer = self._render.redirect("owner")
-        if await self._checked_form(http) is not None:
-            self._sessions.end(http.cookies.get(COOKIE, ""))
-            answer.delete_cookie(COOKIE, path=f"{self._settings.path}owner")
+        answer.delete_cookie(COOKIE, path=f"{self._settings.path}owner")
         return answer
 
     async def _metrics(self, http: Request) -> Response:
@@ -358,10 +369,7 @@ class OwnerPages:
             **_paging(http, page),
         )
 
-    async def _cancel(self, http: Request) -> Response:
-        form = await self._checked_form(http)
-        if form is None:
-            return self._render.redirect("owner")
+    async def _cancel(self, form: dict[str, str]) -> Response:
         name = form.get("name", "")
         if await self._writer.run(lambda db: submission.cancel(db, [name])):
             await self._writer.run(partial(functions.expire, jobs=[name]))
@@ -369,10 +377,9 @@ class OwnerPages:
         identity = form.get("id", "")
         return self._render.redirect(f"owner/task/{identity}" if identity.isdecimal() else "owner/all")
 
-    async def _ban(self, http: Request) -> Response:
+    async def _ban(self, form: dict[str, str]) -> Response:
         """Ban a computer, or lift its ban."""
-        form = await self._checked_form(http)
-        if form is None or not form.get("computer", "").isdecimal():
+        if not form.get("computer", "").isdecimal():
             return self._render.redirect("owner")
         computer, lift = int(form["computer"][:18]), "lift" in form
 
@@ -387,10 +394,7 @@ class OwnerPages:
             log.info("the owner %s the computer %d", "unbanned" if lift else "banned", computer)
         return self._render.redirect(f"owner/computer/{computer}")
 
-    async def _cancel_batch(self, http: Request) -> Response:
-        form = await self._checked_form(http)
-        if form is None:
-            return self._render.redirect("owner")
+    async def _cancel_batch(self, form: dict[str, str]) -> Response:
         batch, last, cancelled = form.get("batch", ""), 0, 0
         # Some at a time, so that clients are answered in between.
         while (step := await self._writer.run(partial(submission.cancel_some, batch=batch, after=last)))[0]:
@@ -407,12 +411,24 @@ class OwnerPages:
         self._key()  # for its effect on the sessions
         return self._sessions.find(http.cookies.get(COOKIE, ""), time.time())
 
-    async def _checked_form(self, http: Request) -> dict[str, str] | None:
-        """Return a form that the owner sent from these pages; None if another site may have sent it."""
+    async def _press(
+        self, action: Callable[[dict[str, str]], Awaitable[Response]], http: Request
+    ) -> Response:
+        """Carry out a button's action if the owner has sent its form from these pages, or say why not."""
         session, form = self._session(http), await _form(http)
-        if session is None or not self._from_here(http):
-            return None
-        return form if same_secret(form.get("form_token", ""), session.form_token) else None
+        if not self._from_here(http):
+            return self._refusal(http, _FOREIGN_FORM)
+        if session is None:
+            return self._refusal(http, _SIGNED_OUT)
+        if not same_secret(form.get("form_token", ""), session.form_token):
+            return self._refusal(http, _OUTDATED_FORM)
+        return await action(form)
+
+    def _refusal(self, http: Request, problem: str) -> Response:
+        session = self._session(http)
+        if session is None:
+            return self._render.page("sign_in.html", 403, problem=problem)
+        return self._page("refused.html", session, 403, problem=problem)
 
     def _from_here(self, http: Request) -> bool:
         """Return whether a form is from a page of this project, as far as the browser reports it.

@@ -2,6 +2,7 @@
 
 import hashlib
 import re
+import time
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
@@ -89,6 +90,7 @@ class FakeVolunteer:
         self.tasks: dict[str, Task] = {}
         self.done: list[str] = []
         self.last = b""
+        self._not_before = 0.0  # time.monotonic(), by the last request_delay
 
     def request(self, seconds: float = 1e6, extra: str = "") -> bytes:
         """The next request, which reports finished tasks and asks for this many seconds of work."""
@@ -114,6 +116,7 @@ class FakeVolunteer:
 
     def ask(self, seconds: float = 1e6, extra: str = "", lose: bool = False) -> Reply:
         """Send a request and obey the reply, or with `lose` discard it."""
+        assert self.may_ask, "a client obeys request_delay: call `wait` or `press_update` first"
         self.last = self.request(seconds, extra)
         self.seqno += self.hostid > 0
         answer = self.http.post(f"{self.path}cgi", content=self.last)
@@ -123,7 +126,21 @@ class FakeVolunteer:
             self._obey(reply)
         return reply
 
+    @property
+    def may_ask(self) -> bool:
+        """Whether the project's request_delay is over."""
+        return time.monotonic() >= self._not_before
+
+    def wait(self, seconds: float) -> None:
+        """Let this time pass for the client."""
+        self._not_before -= seconds
+
+    def press_update(self) -> None:
+        """Let it ask at once, as its user can in the BOINC Manager."""
+        self._not_before = 0.0
+
     def _obey(self, reply: Reply) -> None:
+        self._not_before = time.monotonic() + float((reply.values("request_delay") or [0])[-1])
         if hostid := reply.value("hostid"):
             if self.hostid:  # cs_scheduler.cpp: its folder may be a copy
                 self.cpid = md5(self.cpid.encode())

@@ -8,10 +8,12 @@ import pytest
 from pymw_server.embedded.http import serve
 from pymw_server.embedded.http.serve import Listening
 from pymw_server.embedded.layout import Layout
-from pymw_server.embedded.project import Project
+from pymw_server.embedded.project import Project, Success
 
-from tests.embedded import filled
+from tests.client import jobs
+from tests.embedded import filled, work
 from tests.embedded.browser import Browser, chromium, fits_and_is_readable
+from tests.embedded.conftest import Lab
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
@@ -143,3 +145,17 @@ def test_a_button_on_an_outdated_page_works_or_says_why_not(project: Project, br
         press_cancel()
         browser.sees("Nothing was changed, because you were signed out")
     assert project.state_of(["sweep_000560"])["sweep_000560"].state != "failure"
+
+
+def test_a_real_client_works_again_within_minutes_after_its_ban(lab: Lab, browser: Browser) -> None:
+    project, client = lab.project, lab.add_client()
+    (host,) = wait_for(project.hosts, "the client", 120, lab.tell)
+    sign_in(browser, project.settings.url, project.owner_key())
+    browser.open(f"{project.settings.url}owner/computer/{host.id}")
+    browser.click("details.danger summary")
+    browser.click("button.bad")
+    wait_for(lambda: "no longer accepts" in client.log(), "the refusal", 120, lab.tell)
+    browser.click("main form button")
+    browser.sees("Ban this computer")
+    project.submit([work.workunit(project, "after", jobs.total, [20, 22])])
+    assert isinstance(work.outcome(project, "after", 240, lab.tell).outcome, Success)

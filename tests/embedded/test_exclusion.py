@@ -44,6 +44,7 @@ def test_a_banned_computer_s_tasks_go_to_another_one(
     good.ask()
     assert list(good.tasks) == ["wu_1"]
     run("ban", project.folder, "--computer", bad.hostid, "--lift")
+    bad.wait(120)
     assert "no longer accepts" not in bad.ask().text
     assert "is not banned" in run("ban", project.folder, "--computer", bad.hostid, "--lift", status=2)
     assert "the computer 99 does not exist" in run("ban", project.folder, "--computer", 99, status=2)
@@ -64,6 +65,7 @@ def test_accounts_are_listed_banned_and_removed(project: Project, http: httpx.Cl
     eve.hostid = 0  # another computer of hers
     assert "no longer accepts results" in eve.ask().text
     run("remove", project.folder, "--account", listed[2]["id"])
+    eve.press_update()
     assert "Invalid or missing account key" in eve.ask().text
     assert (len(project.hosts()), project.counts().succeeded) == (0, 1)
     (finished,) = project.finished_since(0)

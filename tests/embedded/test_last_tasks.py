@@ -92,7 +92,8 @@ class Site:
             for client in self.clients:
                 client.uptime += STEP
                 client.active_time += 0 if client.is_suspended else STEP
-                if not client.is_silent:
+                client.wait(STEP)
+                if client.may_ask and not client.is_silent:
                     client.ask()
             deadlines.tidy(self.db, self.settings, 1e6, self.now)
 

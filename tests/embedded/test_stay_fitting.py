@@ -145,5 +145,6 @@ def test_a_worker_is_told_to_wait_for_the_next_program_unless_another_project_ha
     assert worker.ask().expects_work
     worker.client.ask(extra=SHARED + "<rrs_fraction>1.000000</rrs_fraction>")
     assert worker.ask().expects_work
+    worker.client.wait(30)
     worker.client.ask(extra=SHARED + "<rrs_fraction>0.500000</rrs_fraction>")
     assert not worker.ask().expects_work

@@ -208,6 +208,7 @@ def test_the_time_of_other_projects_is_left_out(clock, project, new_client, jobs
     client.ask(extra=shared)
     clock.wait(2)
     client.finish("sweep_0_0")
+    client.press_update()
     client.ask(extra=shared)
     assert seconds(project) == TimeShares(calls=2)
 

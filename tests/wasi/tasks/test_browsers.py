@@ -133,7 +133,7 @@ def test_a_first_press_while_the_server_is_down_is_not_a_refusal(lab: Lab, brows
 
 
 def test_a_page_says_when_it_is_sent_away_and_asks_again(lab: Lab, browser: Browser) -> None:
-    hurry = HURRY.replace("time >= 5000 ? time / 10", "time == 600_000 ? 2000")  # only the longest pause
+    hurry = HURRY.replace("time >= 5000 ? time / 10", "time == 75_000 ? 2000")  # only the pause of a ban
     with stock_page.served(lab.project.settings.url, {"client.js": hurry}) as page:
         before = {host.id for host in lab.project.hosts()}
         join(browser, lab, page)

@@ -107,7 +107,9 @@ from pymw_server.embedded.validation import transitions
 log = logging.getLogger("pymw.server")
 
 REFUSED_SECONDS = 3600  # until a client with a wrong key asks again by itself
-BANNED_SECONDS = 86_400
+# Nothing can call a client back, so this is how long it stays away after a ban is lifted.
+BANNED_SECONDS = pauses.SHARED
+_LEFT_SECONDS = 86_400
 NO_APPLICATION_SECONDS = 600  # until a client asks again whose platform has no application
 _UNKNOWN_KEY = (
     "Computers send requests with an unknown account key, most recently from {address}. If their "
@@ -199,7 +201,7 @@ class Scheduler:
     ) -> str:
         """Return the reply to a request, given reports.digests of its reports. Call it in a transaction."""
         if self.standings.has_left(db, request.computer.cpid):
-            return self.refusal("This computer has left the project", BANNED_SECONDS)
+            return self.refusal("This computer has left the project", _LEFT_SECONDS)
         standing = self.standings.of(request.computer.cpid)
         standing.refusal, standing.note, standing.is_building = "", "", False
         account = accounts.authenticate(db, request.authenticator)
@@ -290,8 +292,9 @@ class Scheduler:
 
     def refusal(self, text: str, seconds: float = REFUSED_SECONDS) -> str:
         """Return the reply to a client that gets nothing for `seconds`."""
-        notice = message(text, "notice") + element("request_delay", f"{seconds:.0f}")
-        return block("scheduler_reply", self._head(), notice)
+        # Without next_rpc_delay, it asks only when its own back-off ends, which grows to a day.
+        delays = [element(tag, f"{seconds:.0f}") for tag in ("request_delay", "next_rpc_delay")]
+        return block("scheduler_reply", self._head(), message(text, "notice"), *delays)
 
     def _log_arrival(self, request: SchedulerRequest, host: Host) -> None:
         if self._joined.get(host.id):

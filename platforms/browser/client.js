@@ -33,11 +33,9 @@ const staying = new Set(); // the names of the tasks that have delivered their r
 const messages = []; // of running tasks, for the project
 
 const tell = (message) => postMessage(message);
-const tellTotals = () => tell({ totals: { done: state.done, cpu: state.cpu ?? 0, credit: state.credit ?? 0 } });
 
 // A browser that stores nothing, or is full, can still help until the page is closed.
 async function keep() {
-  tellTotals();
   await put(STATE, state).catch(() => tell({ unsaved: true }));
 }
 
@@ -144,8 +142,8 @@ async function finish(name, ending) {
   wake();
 }
 
-function count({ status, cpu }) {
-  if (status === 0) Object.assign(state, { done: state.done + 1, cpu: (state.cpu ?? 0) + cpu });
+function count({ status }) {
+  if (status === 0) tell({ isDone: true });
 }
 
 async function drop(name) {
@@ -194,7 +192,6 @@ function releaseGuest({ job }, { ended, isCancelled }) {
   if (!state) return;
   if (ended || isCancelled) snapshots.forgetGuest(state, job.snapshot);
   if (ended) count(ended);
-  tellTotals(); // they are stored after the next request to the scheduler
 }
 
 // A stay can begin only with a task from the scheduler, and a round's jobs are in its queue only for a moment.
@@ -241,7 +238,7 @@ async function contact() {
   if (state.hostid) state.seqno++;
   if (reply.hostid) Object.assign(state, { hostid: reply.hostid, seqno: 0 });
   state.codeSignKey = reply.codeSignKey || state.codeSignKey;
-  state.credit = reply.credit || state.credit;
+  if (reply.credit) tell({ credit: reply.credit });
   for (const name of reply.acknowledged) delete state.reports[name];
   for (const name of [...reply.useless, ...reply.uselessIfNotStarted.filter((name) => !processors.has(name))]) {
     await finish(name, { status: ABORTED_BY_PROJECT, reached: boinc.ABORTED });

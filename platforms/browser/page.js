@@ -11,9 +11,10 @@ const $ = (id) => document.getElementById(id);
 const tasks = new Map(); // their list items, by name
 const transfers = new Map(); // "downloading" or "uploading", by the name of a task that does not compute now
 const problems = new Map(); // by the name of their task, if they have one; one success does not end the others
-const seconds = new Map(); // that each task has computed, by its name, until the totals include them
 let client, tabs, wakeLock;
-let totals = {}; // of the tasks that have ended
+// They only grow: time stays counted if its task is aborted or begins again. They are stored at each change, because the
+// page may be closed at any moment.
+const totals = { done: 0, cpu: 0, credit: 0 };
 let news = {}; // what the project `says`, and `pausedUntil` if it demands a long pause
 
 // --- What is shown ---
@@ -69,11 +70,9 @@ function showTask({ name, transfer, fraction, cpu, saved }) {
 }
 
 function showTotals() {
-  const { done = 0, cpu = 0, credit = 0 } = totals,
-    unfinished = [...seconds.values()].reduce((sum, each) => sum + each, 0);
-  showJobsDone("done", done);
-  $("cpu").textContent = span(cpu + unfinished);
-  $("credit").textContent = number(credit);
+  showJobsDone("done", totals.done);
+  $("cpu").textContent = span(totals.cpu);
+  $("credit").textContent = number(totals.credit);
 }
 
 async function showEverybody() {
@@ -111,6 +110,22 @@ function recall(name) {
   }
 }
 
+// Another tab may have added to them.
+function recallTotals() {
+  const stored = recall("totals");
+  for (const name in totals) totals[name] = Math.max(totals[name], stored[name] ?? 0);
+  showTotals();
+}
+
+function addToTotals({ isDone, turn, credit }) {
+  if (!isDone && !turn && !credit) return;
+  if (isDone) totals.done++;
+  if (turn) totals.cpu += turn;
+  if (credit) totals.credit = credit;
+  remember("totals", totals);
+  showTotals();
+}
+
 // --- The client ---
 
 function hear(message) {
@@ -120,15 +135,10 @@ function hear(message) {
   }
   if (hasLeft) {
     tasks.get(name)?.remove();
-    for (const map of [tasks, transfers, problems, seconds]) map.delete(name);
+    for (const map of [tasks, transfers, problems]) map.delete(name);
   } else if (name) showTask(message);
   if (problem !== undefined || cpu !== undefined) problems.set(name, problem);
-  if (name && cpu) seconds.set(name, cpu);
-  if (message.totals) {
-    totals = message.totals;
-    remember("totals", totals);
-  }
-  showTotals();
+  addToTotals(message);
   if (saved || unsaved) $("full").hidden = !unsaved;
   for (const part of ["says", "pausedUntil"]) news[part] = message[part] ?? news[part];
   showStatus();
@@ -175,6 +185,7 @@ async function start() {
   const ours = tabs;
   await new Promise((resolve) => setTimeout(resolve, ANSWER));
   if (tabs !== ours) return;
+  recallTotals();
   client = new Worker("client.js", { type: "module" });
   client.onmessage = ({ data }) => client && hear(data);
   // Without a message, one of its scripts did not load, and the browser does not tell why.
@@ -200,8 +211,7 @@ const all = navigator.hardwareConcurrency || 1,
 for (let count = 1; count <= all; count++) $("processors").append(new Option(`${count} of ${all}`, count));
 $("processors").value = Math.min(all, chosen.processors ?? Math.ceil(all / 2));
 for (const id of ["share", "name"]) $(id).value = chosen[id] ?? $(id).value;
-totals = recall("totals");
-showTotals();
+recallTotals();
 if ($("everybody")) showEverybody();
 $("lend").addEventListener("change", applyChoices);
 $("lend").addEventListener("submit", (event) => {

@@ -36,7 +36,7 @@ export async function join(name) {
     throw new (isRefusal ? Refused : NetworkError)(value(reply, "error_msg") || "the project makes no account now");
   }
   const identity = { key, hostid: 0, seqno: 0, cpid: random(), codeSignKey: "" };
-  return { ...identity, since: Date.now(), opened: 0, tasks: {}, reports: {}, done: 0 };
+  return { ...identity, since: Date.now(), opened: 0, tasks: {}, reports: {} };
 }
 
 // The project's front page says where its scheduler is.

@@ -39,8 +39,9 @@ export class Slot {
   // (MD5, by name), about (text of init_data.xml). saved: what `save` got in an earlier run of this job.
   // version: identifies the app version.
   // share: of the time, in which it computes. isOverdue: an earlier run has exceeded the task's time limit.
-  // client: save(state), progress(fraction, cpu), message(text), and now(allowed), which returns the client's clock and
-  // lets the client end this run if the next call does not come within that many milliseconds.
+  // client: save(state); message(text); progress(fraction, cpu, turn), with the seconds of the whole task and of its last
+  // turn; and now(allowed), which returns the client's clock and lets the client end this run if the next call does not
+  // come within that many milliseconds.
   constructor({ module, version, archives: { library, worker }, job, saved, share, isOverdue }, client) {
     Object.assign(this, { module, version, job, share, isOverdue, client });
     const own = { boinc_mmap_file: file(new Uint8Array(8 * CHANNEL)), "init_data.xml": file(job.about) };
@@ -182,7 +183,7 @@ export class Slot {
     await (task.exports ? task.go() : this.startTask());
     const end = await client.now();
     this.cpu += (end - start) / 1000;
-    client.progress(this.fraction, this.earlier + this.cpu);
+    client.progress(this.fraction, this.earlier + this.cpu, (end - start) / 1000);
     if (OWN_STATUSES.includes(task.status) && task.hasExited)
       this.saved().entries.set("snapshot.old", folder({ exit: file() }));
     await this.pause(end - this.busySince);

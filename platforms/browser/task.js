@@ -16,7 +16,7 @@ onmessage = async ({ data }) => {
         () => postMessage({ saved: Date.now() }),
         () => postMessage({ unsaved: true }),
       ),
-    progress: (fraction, cpu) => postMessage({ fraction, cpu }),
+    progress: (fraction, cpu, turn) => postMessage({ fraction, cpu, turn }),
     message: (text) => postMessage({ text }),
     now: (allowed = Infinity) =>
       new Promise((resolve) => {

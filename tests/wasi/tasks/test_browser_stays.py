@@ -27,7 +27,7 @@ from tests.support.packages import Packages
 from tests.support.soak import only_soaking, rounds
 from tests.support.waiting import wait_for
 from tests.wasi.tasks import everywhere
-from tests.wasi.tasks.lending import SECONDS, TEXT, add_versions, choose, join, master_of, telling
+from tests.wasi.tasks.lending import JOIN, SECONDS, TEXT, add_versions, choose, join, master_of, telling
 from tests.wasi.tasks.programs import spin
 
 pytestmark = pytest.mark.slow
@@ -45,6 +45,11 @@ AGE_SNAPSHOT = """
 const { get, put } = await import("./storage.js");
 const [name] = (await get("client /pymw/")).guests;
 await put(name, { ...(await get(name)), cpu: 5 * 3600 });
+"""
+RECORD_TIMES = """
+const cpu = document.getElementById("cpu");
+window.times = [];
+new MutationObserver(() => times.push(parseInt(cpu.textContent))).observe(cpu, { childList: true });
 """
 READ_ANSWERS = """
 const { FormatError } = await import("./container.js");
@@ -147,6 +152,25 @@ def test_rounds_and_cancellation_need_no_scheduler_and_use_the_lent_processors(
         wait_for(lambda: not stays(lab, State.IN_PROGRESS), "the second guest's return", SECONDS)
         wait_for(lambda: browser.text("#done") == "3", "the totals", SECONDS, browser.text)
         assert second.cancel()
+
+
+def test_the_totals_never_go_back(lab: Lab, browser: Browser) -> None:
+    with helping(lab, browser, {}) as page, master_of(lab) as master:
+        browser.script(RECORD_TIMES)
+        endless = master.submit(spin)
+        wait_for(lambda: browser.script("return times.at(-1) >= 2"), "two seconds", SECONDS)
+        assert endless.cancel()
+        for size in (1, 2):  # the second is a guest
+            master.submit(noise, size).result(SECONDS)
+        browser.sees("2", "#done")
+        times = browser.script("return times")
+        browser.open(page)
+        browser.sees("2", "#done")
+        browser.script(RECORD_TIMES)
+        wait_for(lambda: browser.script(JOIN), "the page's script")
+        browser.sees("Waiting for tasks")
+        times += browser.script("return times")
+        assert times == sorted(times) and browser.text("#done") == "2"
 
 
 @only_soaking("test_browsers.py compares values and closes a page, too")

@@ -50,16 +50,12 @@ return page.body.innerText;
 HURRY = (
     "const wait = setTimeout; self.setTimeout = (call, time) => wait(call, time >= 5000 ? time / 10 : time);"
 )
-# Stores a browser's state as earlier versions did: under one name for all projects of a host, without totals.
+# Stores a browser's state as earlier versions did: under one name for all projects of a host.
 AS_EARLIER = """
 return import("./storage.js").then(async ({ get, put, remove }) => {
-  const { cpu, credit, ...state } = await get("client /pymw/");
-  await put("client", state);
+  await put("client", await get("client /pymw/"));
   await remove("client /pymw/");
 });
-"""
-STORED_DONE = """
-return import("./storage.js").then(async ({ get }) => (await get("client /pymw/")).done);
 """
 RECORD = """
 const status = document.getElementById("status");
@@ -171,7 +167,7 @@ def test_share_snapshots_and_time_limits_hold_over_plain_http(lab: Lab, browser:
         wait_for(future.done, "the time limit", SECONDS, tell)
         assert time.monotonic() - began > 4 * limit
         assert isinstance(future.exception(), pymw.TimeLimitExceeded)
-    wait_for(lambda: browser.script(STORED_DONE), "the page to store its totals", SECONDS, tell)
+    browser.sees("1", "#done")
     first, second = browser.tab(), browser.new_tab()
     browser.show(second)
     browser.open(by_plain_http(lab))

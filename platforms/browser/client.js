@@ -27,8 +27,10 @@ let lastRequest = Date.now();
 let replies = 0; // of the scheduler
 let failures = 0;
 let inability; // why this browser can run no tasks
+let isStopping = false;
 let wantsAll = false; // whether the next request is for all free processors
 const processors = new Map(); // a Processor or a Stay, by the name of its task
+const runs = new Set(); // the promises of `run` that are not settled
 const staying = new Set(); // the names of the tasks that have delivered their results, and stay
 const messages = []; // of running tasks, for the project
 
@@ -60,10 +62,22 @@ async function patiently(work, name, isNeeded = () => true) {
 
 // Runs as many tasks as the volunteer lends processors.
 function schedule() {
+  if (isStopping) return;
   for (const processor of [...processors.values()].slice(limits.processors)) processor.leave();
   for (const name of Object.keys(state.tasks)) {
-    if (!processors.has(name) && processors.size < limits.processors && !inability) run(name);
+    if (processors.has(name) || processors.size >= limits.processors || inability) continue;
+    const running = run(name).finally(() => runs.delete(running));
+    runs.add(running);
   }
+}
+
+// Lets each task save a last snapshot, or deliver what it has finished. The page then ends this web worker.
+async function stop() {
+  isStopping = true;
+  processors.forEach((processor) => processor.leave());
+  await Promise.allSettled(runs);
+  if (state) await keep();
+  tell({ hasStopped: true });
 }
 
 // onSaved: is called after each snapshot.
@@ -204,7 +218,7 @@ function fillProcessors() {
 // --- The scheduler ---
 
 const heldTasks = () => [...Object.keys(state.tasks), ...staying];
-const freeProcessors = () => (inability ? 0 : Math.max(0, limits.processors - heldTasks().length));
+const freeProcessors = () => (inability || isStopping ? 0 : Math.max(0, limits.processors - heldTasks().length));
 
 async function ask() {
   scheduler ??= await boinc.findScheduler();
@@ -277,6 +291,7 @@ async function main() {
 }
 
 onmessage = ({ data }) => {
+  if (data.stop) return stop();
   if (data.save) return processors.forEach((processor) => processor.save());
   const before = limits;
   limits = data;

@@ -3,15 +3,17 @@ import { requestText } from "./network.js";
 import { PROJECT } from "./storage.js";
 
 const ANSWER = 300; // milliseconds in which another tab says that it helps already
+const STOPPING = 5000; // milliseconds that tasks get to save and deliver, after which the client is ended
 const REFRESH = 5000; // milliseconds between two requests for everybody's figures
 const NEEDED = ["WebAssembly", "Worker", "BroadcastChannel", "CompressionStream", "DecompressionStream"];
+const STOPPED = "Stopped. Press the button to continue.";
 const NOT_LOADED = "The project's server does not answer, or this browser is too old. Check the network, and press again.";
 
 const $ = (id) => document.getElementById(id);
 const tasks = new Map(); // their list items, by name
 const transfers = new Map(); // "downloading" or "uploading", by the name of a task that does not compute now
 const problems = new Map(); // by the name of their task, if they have one; one success does not end the others
-let client, tabs, wakeLock;
+let client, tabs, wakeLock, stopTimer;
 // They only grow: time stays counted if its task is aborted or begins again. They are stored at each change, because the
 // page may be closed at any moment.
 const totals = { done: 0, cpu: 0, credit: 0 };
@@ -38,6 +40,7 @@ function show(text) {
 }
 
 function showStatus() {
+  if (stopTimer) return show("Stopping.");
   const idle = news.pausedUntil ? `No tasks until ${clock(news.pausedUntil)}.` : "Waiting for tasks.",
     count = tasks.size - transfers.size,
     [transfer] = transfers.values(),
@@ -129,7 +132,8 @@ function addToTotals({ isDone, turn, credit }) {
 // --- The client ---
 
 function hear(message) {
-  const { name, hasLeft, problem, cpu, saved, unsaved, end, isRefused } = message;
+  const { name, hasLeft, problem, cpu, saved, unsaved, end, isRefused, hasStopped } = message;
+  if (hasStopped) return stop(STOPPED);
   if (end !== undefined) {
     return stop(isRefused ? `The project does not take this browser: ${end}.` : `This browser cannot help: ${end}`);
   }
@@ -194,15 +198,25 @@ async function start() {
   keepScreenOn();
 }
 
+function askToStop() {
+  if (!client) return stop(STOPPED);
+  client.postMessage({ stop: true });
+  stopTimer = setTimeout(stop, STOPPING, STOPPED);
+  $("switch").disabled = true;
+  showStatus();
+}
+
 function stop(why) {
+  clearTimeout(stopTimer);
   client?.terminate();
   tabs?.close();
   wakeLock?.release();
-  client = tabs = wakeLock = undefined;
+  client = tabs = wakeLock = stopTimer = undefined;
   news = {};
   for (const map of [tasks, transfers, problems]) map.clear();
   $("tasks").replaceChildren();
   $("switch").textContent = "Start helping";
+  $("switch").disabled = false;
   show(why);
 }
 
@@ -216,7 +230,7 @@ if ($("everybody")) showEverybody();
 $("lend").addEventListener("change", applyChoices);
 $("lend").addEventListener("submit", (event) => {
   event.preventDefault();
-  if (tabs) stop("Stopped. Press the button to continue.");
+  if (tabs) askToStop();
   else start();
 });
 document.addEventListener("visibilitychange", () => {

@@ -3,6 +3,8 @@
 import base64
 import json
 import random
+import re
+import time
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from pathlib import Path
@@ -171,6 +173,24 @@ def test_the_totals_never_go_back(lab: Lab, browser: Browser) -> None:
         browser.sees("Waiting for tasks")
         times += browser.script("return times")
         assert times == sorted(times) and browser.text("#done") == "2"
+
+
+def test_stop_keeps_the_last_job_and_the_progress_of_a_running_one(lab: Lab, browser: Browser) -> None:
+    with helping(lab, browser, {}), master_of(lab) as master:
+        browser.script("document.getElementById('lend').dataset.interval = 600")
+        choose(browser, "share", 1)
+        master.submit(noise, 1).result(SECONDS)
+        master.submit(noise, 2).result(SECONDS)
+        future = master.submit(everywhere.look, 600_000)
+        wait_for(lambda: re.search(r"[1-9] s", browser.text("#tasks")), "a second of work", SECONDS)
+        browser.click("#switch")
+        browser.sees("Stopped")
+        assert not future.done()
+        browser.click("#switch")
+        future.result(SECONDS)
+        browser.click("#switch")
+        browser.sees("Stopped")
+        assert (future.log["restarts"], browser.text("#done")) == ("1", "3")
 
 
 @only_soaking("test_browsers.py compares values and closes a page, too")

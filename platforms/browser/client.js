@@ -238,6 +238,19 @@ async function ask() {
   return reply;
 }
 
+// A name is not worth any task, so a failure only waits for the next request.
+async function tellName() {
+  const { name } = limits;
+  if (name === (state.name ?? "")) return;
+  try {
+    await boinc.rename(state.key, name);
+  } catch (failure) {
+    if (!failure.isRefusal) return;
+  }
+  state.name = name;
+  await keep();
+}
+
 // Returns the scheduler's reply, after acting on it.
 async function contact() {
   let reply = await ask();
@@ -284,7 +297,7 @@ async function main() {
     const pause = Math.min(Math.max(delay, 1), IDLE);
     tell({ says, problem: "", pausedUntil: pause > LONGEST_RETRY ? Date.now() + 1000 * pause : 0 });
     schedule();
-    await seconds(pause);
+    await Promise.all([tellName(), seconds(pause)]);
     const wantsMore = Object.keys(tasks).length > 0 && freeProcessors() > 0;
     await Promise.race([woken, seconds((wantsMore ? FIRST_RETRY : next || IDLE) - pause)]);
   }

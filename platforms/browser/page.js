@@ -152,7 +152,7 @@ function applyChoices() {
   const choices = Object.fromEntries(new FormData($("lend")));
   remember("choices", choices);
   client?.postMessage({
-    name: choices.name,
+    name: choices.name.trim(),
     processors: Number(choices.processors),
     allProcessors: $("processors").length,
     share: Number(choices.share),
@@ -184,7 +184,6 @@ async function start() {
   if (missing) return show(`This browser cannot help: it lacks ${missing}. A newer version may have it.`);
   show("Starting.");
   $("switch").textContent = "Stop helping";
-  $("named").hidden = true;
   watchOtherTabs();
   const ours = tabs;
   await new Promise((resolve) => setTimeout(resolve, ANSWER));
@@ -228,6 +227,12 @@ for (const id of ["share", "name"]) $(id).value = chosen[id] ?? $(id).value;
 recallTotals();
 if ($("everybody")) showEverybody();
 $("lend").addEventListener("change", applyChoices);
+// Enter would press the form's button, and so stop the work.
+$("name").addEventListener("keydown", (event) => {
+  if (event.key !== "Enter" || !tabs) return;
+  event.preventDefault();
+  applyChoices();
+});
 $("lend").addEventListener("submit", (event) => {
   event.preventDefault();
   if (tabs) askToStop();

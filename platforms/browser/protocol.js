@@ -8,6 +8,7 @@ export const DOWNLOADING = 1,
   FILES_UPLOADED = 5,
   ABORTED = 6; // states of a result
 const PLATFORM = "wasm32-browser";
+const NAMELESS = "Browser";
 const DISK = 2 ** 36; // bytes; BOINC's server sends nothing without room, and browsers do not say how much there is
 const FPOPS = 2e9; // operations a second, half of a typical computer's; the server learns how long tasks take here
 const NEW = 3_600_000; // milliseconds after which it counts how much of the time the page is open
@@ -27,7 +28,7 @@ export async function join(name) {
   const form = new URLSearchParams({
     email_addr: `${random()}@browser.invalid`,
     passwd_hash: random(),
-    user_name: name.trim() || "Browser",
+    user_name: name || NAMELESS,
   });
   const reply = await requestText(`../create_account.php?${form}`),
     key = value(reply, "authenticator");
@@ -35,8 +36,15 @@ export async function join(name) {
     const isRefusal = reply.includes("<error_msg>") && !PASSING.includes(Number(value(reply, "error_num")));
     throw new (isRefusal ? Refused : NetworkError)(value(reply, "error_msg") || "the project makes no account now");
   }
-  const identity = { key, hostid: 0, seqno: 0, cpid: random(), codeSignKey: "" };
+  const identity = { key, name, hostid: 0, seqno: 0, cpid: random(), codeSignKey: "" };
   return { ...identity, since: Date.now(), opened: 0, tasks: {}, reports: {} };
+}
+
+// Gives an account another name. Throws if it should be tried again.
+export async function rename(key, name) {
+  const form = new URLSearchParams({ account_key: key, name: name || NAMELESS });
+  const reply = await requestText(`../am_set_info.php?${form}`);
+  if (PASSING.includes(Number(value(reply, "error_num")))) throw new NetworkError(value(reply, "error_msg"));
 }
 
 // The project's front page says where its scheduler is.

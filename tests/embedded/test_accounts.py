@@ -6,7 +6,9 @@ import httpx
 import pytest
 from pymw_server.embedded.http import app
 from pymw_server.embedded.project import Project
+from pymw_server.embedded.records import accounts
 
+from tests.embedded.books import rows
 from tests.embedded.fake_volunteer import FakeVolunteer, Reply
 
 PASSWORD = hashlib.md5(b"secretv@example.org", usedforsecurity=False).hexdigest()
@@ -85,3 +87,16 @@ def test_only_the_volunteers_key_works_as_a_password(project: Project, http: htt
     object.__setattr__(project.settings, "create_accounts", False)
     assert log_in(project.volunteer_key()) == project.volunteer_key()
     assert [log_in(other) for other in (project.owner_key(), project.volunteer_key()[:-1], "")] == [""] * 3
+
+
+def test_only_the_whole_key_of_a_volunteer_s_own_account_renames_it(
+    project: Project, http: httpx.Client
+) -> None:
+    key = create(http).value("authenticator")
+    with project._reading() as db:
+        identity, password = db.execute("SELECT id, password FROM account WHERE password != ''").fetchone()
+    weak = accounts._weak(identity, key, password)
+    for number, each in enumerate((key, weak, project.volunteer_key(), project.owner_key(), "")):
+        reply = http.get("/pymw/am_set_info.php", params={"account_key": each, "name": f"name {number}"})
+        assert ("<success/>" in reply.text) == (each == key)
+    assert rows(project, "SELECT name FROM account ORDER BY id") == [("owner",), ("volunteers",), ("name 0",)]

@@ -193,6 +193,14 @@ def test_stop_keeps_the_last_job_and_the_progress_of_a_running_one(lab: Lab, bro
         assert (future.log["restarts"], browser.text("#done")) == ("1", "3")
 
 
+def test_a_name_that_is_given_later_reaches_the_project(lab: Lab, browser: Browser) -> None:
+    with helping(lab, browser, {}):
+        browser.sees("Waiting for tasks")
+        browser.type("#name", "Zoë\n")
+        wait_for(lambda: "Zoë" in [host.account for host in lab.project.hosts()], "the name", 60)
+        assert browser.text("#switch") == "Stop helping"
+
+
 @only_soaking("test_browsers.py compares values and closes a page, too")
 def test_a_guest_agrees_with_a_page_that_cannot_stay_and_survives_a_closed_page(
     lab: Lab, browser: Browser

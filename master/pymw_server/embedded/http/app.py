@@ -127,6 +127,7 @@ class Application:
             Route(f"{path}get_project_config.php", self._project_config, methods=["GET", "POST"]),
             Route(f"{path}create_account.php", self._create_account, methods=["GET", "POST"]),
             Route(f"{path}lookup_account.php", self._look_up_account, methods=["GET", "POST"]),
+            Route(f"{path}am_set_info.php", self._rename_account, methods=["GET", "POST"]),
         ]
         return RateLimiter(routes, self.settings, self._lifespan, self.refusals.add)
 
@@ -333,7 +334,7 @@ class Application:
         if not self.settings.create_accounts:
             return _xml(accounts.error_reply(AccountError(accounts.DISABLED)))
         email, password = form.get("email_addr", ""), form.get("passwd_hash", "")
-        name = markup.Fields(f"<name>{form.get('user_name', '')}</name>").text("name", 60)
+        name = _account_name(form.get("user_name", ""))
         work = partial(accounts.create, email=email, passwd_hash=password, name=name, now=time.time())
         return await self._account(http, work)
 
@@ -347,6 +348,15 @@ class Application:
                 return await self._account(http, lambda db: key)
         return await self._account(http, partial(accounts.look_up, email=email, passwd_hash=password))
 
+    async def _rename_account(self, http: Request) -> Response:
+        form = await _form(http)
+        if not self._account_rate.allows(address_of(http)):
+            return busy()
+        key, name = form.get("account_key", ""), _account_name(form.get("name", ""))
+        if not await self._writer.run(partial(accounts.rename, key=key, name=name)):
+            return _xml(accounts.error_reply(AccountError(accounts.NOT_FOUND)))
+        return _xml(markup.block("am_set_info_reply", "<success/>\n"))
+
     async def _account(self, http: Request, work: Callable[[sqlite3.Connection], str]) -> Response:
         if not self._account_rate.allows(address_of(http)):
             return busy()
@@ -358,6 +368,10 @@ class Application:
                 self._account_rate.allows(address_of(http), _GUESS)
                 await asyncio.sleep(WRONG_PASSWORD_SECONDS)
             return _xml(accounts.error_reply(error))
+
+
+def _account_name(text: str) -> str:
+    return markup.Fields(f"<name>{text}</name>").text("name", 60)
 
 
 def _xml(text: str) -> Response:

@@ -103,6 +103,15 @@ def look_up(db: sqlite3.Connection, email: str, passwd_hash: str) -> str:
     return _key(db, row, passwd_hash, BAD_PASSWORD) if passwd_hash else ""
 
 
+def rename(db: sqlite3.Connection, key: str, name: str) -> bool:
+    """Rename a volunteer's own account, given its whole key; return whether there is such an account."""
+    account = authenticate(db, key)
+    if account is None or key.startswith(f"{account.id}_"):  # a weak key may only compute
+        return False
+    update = "UPDATE account SET name = ? WHERE id = ? AND password != ''"
+    return db.execute(update, (name or account.name, account.id)).rowcount > 0
+
+
 def is_password(password: str, email: str, passwd_hash: str) -> bool:
     """Return whether a client's user has typed this password, with any e-mail address."""
     typed = password.encode() + email.encode().lower()  # clients lower only ASCII letters

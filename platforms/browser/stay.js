@@ -11,6 +11,7 @@ const ROUTE = "../stay";
 const UPLOADS = "../file_upload_handler";
 const PATIENCE = 20; // seconds for which a stay waits for a job
 const LEFT = 3600; // seconds for which it offers to take jobs; a page has no other project, so this one may decide
+const OUTAGE = 600; // seconds for which a stay keeps its guest while the server does not answer
 const PAUSE = 1; // seconds between asks that fail or bring nothing, at least
 const NO_ANSWER = { next: "leave" };
 
@@ -97,8 +98,11 @@ export class Stay {
       const { ended, outputs } = await work;
       if (!this.isOpen) return NO_ANSWER;
       if (!ended) return await this.ask({ job: name, state: "dropped" });
+      const asked = now();
       const answer = await this.ask(done(name, ended, outputs));
-      if (answer !== NO_ANSWER) outcome.ended = ended;
+      // If only the network was down, the project has ended the stay meanwhile. The guest then needs its snapshot again.
+      const isTooLate = !this.isOpen && now() - asked > SILENCE;
+      if (answer !== NO_ANSWER && !isTooLate) outcome.ended = ended;
       return answer;
     } finally {
       this.client.release(this.processor, outcome);
@@ -113,7 +117,7 @@ export class Stay {
     const outputs = outputsOf(ended, job.outputs);
     if (fitInAsk(outputs)) return { ended, outputs };
     for (const [logical, bytes] of Object.entries(outputs)) {
-      await upload({ ...job.outputs.get(logical), url: UPLOADS }, bytes, ended.digests[logical]);
+      await this.retry(() => upload({ ...job.outputs.get(logical), url: UPLOADS }, bytes, ended.digests[logical]));
     }
     return { ended, outputs: {} };
   }
@@ -146,11 +150,16 @@ export class Stay {
     return answer;
   }
 
-  async post(body, wait) {
-    const deadline = now() + SILENCE;
+  post(body, wait) {
+    return this.retry(() => request(ROUTE, { body, silence: 1000 * (wait + SILENCE), most: MOST_BYTES }));
+  }
+
+  // Repeats a request that fails. A server that comes back waits SILENCE for its stays, so a guest computes meanwhile.
+  async retry(send) {
+    const deadline = now() + (this.processor ? OUTAGE : SILENCE);
     for (;;) {
       try {
-        return await request(ROUTE, { body, silence: 1000 * (wait + SILENCE), most: MOST_BYTES });
+        return await send();
       } catch (failure) {
         // A connection that has never worked is not tried twice: the task's own result is waiting.
         if (!this.isOpen || failure.isRefusal || now() > deadline) throw failure;

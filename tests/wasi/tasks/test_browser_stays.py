@@ -22,6 +22,7 @@ from pymw_worker.formats import container
 from pymw_worker.stay import messages
 
 from tests.embedded import stock_page
+from tests.embedded.books import lines
 from tests.embedded.browser import Browser
 from tests.embedded.conftest import Lab, opened
 from tests.stay.example_messages import SECRET, an_answer
@@ -199,6 +200,24 @@ def test_a_name_that_is_given_later_reaches_the_project(lab: Lab, browser: Brows
         browser.type("#name", "Zoë\n")
         wait_for(lambda: "Zoë" in [host.account for host in lab.project.hosts()], "the name", 60)
         assert browser.text("#switch") == "Stop helping"
+
+
+def test_a_guest_computes_through_an_outage_of_the_server(lab: Lab, browser: Browser) -> None:
+    """The page's own server runs its scripts unchanged, with the real clock."""
+    join(browser, lab, f"{lab.project.settings.url}browser/")
+    with lab.explaining(), master_of(lab) as master:
+        master.submit(noise, 1).result(SECONDS)
+        future = master.submit(everywhere.look, 600_000)
+        wait_for(lambda: re.search(r"[1-9] s", browser.text("#tasks")), "a second of work", SECONDS)
+        assert any(stays(lab, State.IN_PROGRESS))
+        attempts = len(lines(lab.project))
+        lab.server.kill()
+        time.sleep(messages.SILENCE + 2 * messages.BEAT)
+        lab.server.start()
+        future.result(SECONDS)
+        assert int(future.log.get("restarts", 0)) == 0
+        assert len(lines(lab.project)) == attempts
+    browser.open("about:blank")
 
 
 @only_soaking("test_browsers.py compares values and closes a page, too")

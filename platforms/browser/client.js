@@ -12,6 +12,7 @@ import { PROJECT, get, put, remove } from "./storage.js";
 const FIRST_RETRY = 5,
   LONGEST_RETRY = 60; // seconds; the volunteer may not stay for much longer
 const IDLE = 600; // seconds between two requests, if the project does not say; and the longest pause that it may demand
+const LAST_DELIVERY = 3; // seconds for which a page that stops waits for the project
 const MAX_FAILURES = 3; // of the browser, in a row, after which it gives its tasks back
 const ABORTED_BY_PROJECT = 202,
   INIT_FAILURE = 206,
@@ -74,8 +75,8 @@ function schedule() {
 // Lets each task save a last snapshot, or deliver what it has finished. The page then ends this web worker.
 async function stop() {
   isStopping = true;
-  processors.forEach((processor) => processor.leave());
-  await Promise.allSettled(runs);
+  const saved = Promise.all([...processors.values()].map((processor) => processor.leave()));
+  await Promise.race([Promise.allSettled(runs), saved.then(() => seconds(LAST_DELIVERY))]);
   if (state) await keep();
   tell({ hasStopped: true });
 }

@@ -3,7 +3,7 @@ import { requestText } from "./network.js";
 import { PROJECT } from "./storage.js";
 
 const ANSWER = 300; // milliseconds in which another tab says that it helps already
-const STOPPING = 5000; // milliseconds that tasks get to save and deliver, after which the client is ended
+const STOPPING = 40_000; // milliseconds after which the client is ended, if it has not said that it has stopped
 const REFRESH = 5000; // milliseconds between two requests for everybody's figures
 const NEEDED = ["WebAssembly", "Worker", "BroadcastChannel", "CompressionStream", "DecompressionStream"];
 const STOPPED = "Stopped. Press the button to continue.";

@@ -10,6 +10,7 @@ import * as threads from "./threads.js";
 const TICK = 250; // milliseconds between two readings of the clock
 const LONGEST_TICK = 1000; // a longer one means that the device has slept, or has frozen the page
 const GRACE = 3000; // milliseconds that a task has to stop by itself
+const SAVING = 30_000; // milliseconds that a last snapshot may take on a slow device
 
 let awake = 0,
   lastTick = performance.now();
@@ -109,6 +110,7 @@ export class Processor {
           this.worker?.postMessage({ now: now() });
         } else {
           this.tell(data);
+          if (this.isLeaving && data.isSaving) this.stopAfter(SAVING);
           if (this.isLeaving && (data.saved || data.unsaved)) this.stop();
         }
       };
@@ -126,11 +128,17 @@ export class Processor {
     this.worker?.postMessage({ save: true });
   }
 
-  // Stops after a last snapshot, if that comes soon.
+  // Stops after a last snapshot, if the task soon begins to write one. Returns a promise of that stop.
   leave() {
+    if (!this.isLeaving) this.stopAfter(this.worker ? GRACE : 0);
     this.isLeaving = true;
     this.save();
-    setTimeout(() => this.stop(), GRACE);
+    return this.stopped;
+  }
+
+  stopAfter(milliseconds) {
+    clearTimeout(this.stopTimer);
+    this.stopTimer = setTimeout(() => this.stop(), milliseconds);
   }
 
   stop() {

@@ -39,9 +39,9 @@ export class Slot {
   // (MD5, by name), about (text of init_data.xml). saved: what `save` got in an earlier run of this job.
   // version: identifies the app version.
   // share: of the time, in which it computes. isOverdue: an earlier run has exceeded the task's time limit.
-  // client: save(state); message(text); progress(fraction, cpu, turn), with the seconds of the whole task and of its last
-  // turn; and now(allowed), which returns the client's clock and lets the client end this run if the next call does not
-  // come within that many milliseconds.
+  // client: beginSave() and save(state); message(text); progress(fraction, cpu, turn), with the seconds of the whole task
+  // and of its last turn; and now(allowed), which returns the client's clock and lets the client end this run if the next
+  // call does not come within that many milliseconds.
   constructor({ module, version, archives: { library, worker }, job, saved, share, isOverdue }, client) {
     Object.assign(this, { module, version, job, share, isOverdue, client });
     const own = { boinc_mmap_file: file(new Uint8Array(8 * CHANNEL)), "init_data.xml": file(job.about) };
@@ -218,6 +218,7 @@ export class Slot {
   async save() {
     this.mustSave = false;
     if (!this.task?.exports || this.task.status !== null) return;
+    this.client.beginSave();
     const { entries } = this.saved(),
       before = entries.get("snapshot");
     entries.set("snapshot", file(new Uint8Array((before?.size ?? 0) + 1))); // by its size the worker sees that it is new

@@ -180,7 +180,7 @@ export class Stay {
 
   leave() {
     this.takesMore = false;
-    this.processor?.leave();
+    return this.processor?.leave();
   }
 
   stop() {

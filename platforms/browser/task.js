@@ -10,6 +10,7 @@ onmessage = async ({ data }) => {
   if (slot && data.save) slot.mustSave = true;
   if (!data.job) return;
   const client = {
+    beginSave: () => postMessage({ isSaving: true }),
     // Without room for a snapshot, the task would continue from the one before.
     save: (state) =>
       put(data.snapshot, state).then(

@@ -182,16 +182,15 @@ def test_stop_keeps_the_last_job_and_the_progress_of_a_running_one(lab: Lab, bro
         choose(browser, "share", 1)
         master.submit(noise, 1).result(SECONDS)
         master.submit(noise, 2).result(SECONDS)
-        future = master.submit(everywhere.look, 600_000)
+        endless = master.submit(spin)
         wait_for(lambda: re.search(r"[1-9] s", browser.text("#tasks")), "a second of work", SECONDS)
         browser.click("#switch")
         browser.sees("Stopped")
-        assert not future.done()
+        assert evaluate(browser, HAS_SNAPSHOT) and browser.text("#done") == "2"
+        evaluate(browser, AGE_SNAPSHOT)
         browser.click("#switch")
-        future.result(SECONDS)
-        browser.click("#switch")
-        browser.sees("Stopped")
-        assert (future.log["restarts"], browser.text("#done")) == ("1", "3")
+        shows(lab, browser, "5 hours")
+        assert endless.cancel()
 
 
 def test_a_name_that_is_given_later_reaches_the_project(lab: Lab, browser: Browser) -> None:

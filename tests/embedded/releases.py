@@ -14,5 +14,6 @@ def as_before_2(folder):
             DROP TRIGGER job_for_earlier_worker;
             DROP TABLE server;
             ALTER TABLE workunit DROP COLUMN release;
+            ALTER TABLE host DROP COLUMN failures;
             """
         )

@@ -1,19 +1,23 @@
 """The pages in headless Chromium, as people see them."""
 
 import threading
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
+import httpx
 import pytest
+from pymw.cli.main import main
 from pymw_server.embedded.http import serve
 from pymw_server.embedded.http.serve import Listening
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project, Success
+from pymw_worker.boinc.exit_codes import INIT_FAILURE, WITH_ROOM
 
 from tests.client import jobs
 from tests.embedded import filled, work
 from tests.embedded.browser import Browser, chromium, fits_and_is_readable
 from tests.embedded.conftest import Lab
+from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
@@ -22,6 +26,9 @@ PAGES = (
     *("overview?still", "running", "failed", "all", "batches", "computers"),
     *("computer/3", "task/23", "task/560", "task/9999"),
 )
+KILLED = f"the task was killed\npymw killed: {WITH_ROOM}\npymw unloadable: busy\npymw exit status: 206\n"
+NewClient = Callable[..., FakeVolunteer]
+Submit = Callable[..., object]
 
 
 @contextmanager
@@ -159,3 +166,26 @@ def test_a_real_client_works_again_within_minutes_after_its_ban(lab: Lab, browse
     browser.sees("Ban this computer")
     project.submit([work.workunit(project, "after", jobs.total, [20, 22])])
     assert isinstance(work.outcome(project, "after", 240, lab.tell).outcome, Success)
+
+
+def test_a_computer_that_kills_every_call_comes_first_and_lists_show_its_ban(
+    project: Project, http: httpx.Client, new_client: NewClient, submit: Submit, browser: Browser, capsys
+) -> None:
+    url, killer = f"{http.base_url}/pymw/", new_client(ncpus=3)
+    for number in range(3):
+        submit(f"sweep_{number}", batch="sweep", function="f")
+    for task in killer.ask().tasks():
+        killer.fail(task.name, INIT_FAILURE, KILLED)
+    killer.ask(0)
+    new_client().ask(0)
+    sign_in(browser, url, project.owner_key())
+    browser.open(f"{url}owner/computers?errors=1")
+    assert browser.text("tbody th").strip() == str(killer.hostid)
+    assert browser.text("tbody td:last-child").split()[0] == "3"
+    assert main(["project", "ban", str(project.folder), "--computer", str(killer.hostid)]) == 0
+    for page, row in (("computers?errors=1", "tbody th"), ("overview?still", ".timeline li")):
+        browser.open(f"{url}owner/{page}")
+        assert browser.text(row).split() == [str(killer.hostid), *["volunteers"] * ("li" in row), "banned"]
+    assert main(["project", "status", str(project.folder)]) == 0
+    status = capsys.readouterr().out
+    assert status.count("(banned)") == 1 and f"computer {killer.hostid} has failed 3 times in a row" in status

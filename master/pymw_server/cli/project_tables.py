@@ -54,14 +54,14 @@ def print_status(
         print(f"computers: {counts.hosts}; the most recently seen (--computers lists all):")
     rows = [
         [
-            f"{host.id} {host.domain_name}",
+            f"{host.id} {host.domain_name}" + " (banned)" * host.is_banned,
             host.account,
             host.platform,
             str(host.ncpus),
             host.client,
             str(host.in_progress),
             f"{host.credit:.2f}",
-            str(host.errors),
+            str(host.failures),
             ago(host.last_rpc, time.time()),
         ]
         for host in hosts
@@ -131,9 +131,9 @@ def _label(batch: str, listed: Iterable[str]) -> str:
 
 def failures(host: HostSummary) -> str:
     """Return how often a computer has failed recently, and why; "" if it has not."""
-    if not host.errors or not host.problem:
+    if not host.failures or not host.problem:
         return ""
-    times = "once" if host.errors == 1 else f"{host.errors} times in a row"
+    times = "once" if host.failures == 1 else f"{host.failures} times in a row"
     return in_a_line(f"computer {host.id} has failed {times}: {host.problem}")
 
 

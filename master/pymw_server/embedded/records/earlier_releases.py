@@ -1,6 +1,6 @@
 """Lets programs before 2.0 fetch and cancel their jobs in a project's directory, but not add any.
 
-These programs write to the database themselves, and refuse one with a higher SCHEMA. So the releases were
+These programs write to the database themselves, and refuse one with a higher SCHEMA. So what 2.0 needs was
 added to version 5 in a way that they overlook, and triggers refuse what they and their servers must not do.
 """
 
@@ -21,6 +21,8 @@ ADDITIONS = (
     f"ALTER TABLE workunit ADD COLUMN release TEXT NOT NULL DEFAULT '{UNNAMED}'",
     # One row, with the release of the PyMW that has last started the server, or has created the project.
     "CREATE TABLE server (release TEXT NOT NULL)",
+    # A computer's failed attempts since its last valid result. Unlike `errors`, it blames nobody.
+    "ALTER TABLE host ADD COLUMN failures INTEGER NOT NULL DEFAULT 0",
 )
 
 GUARDS = (

@@ -15,7 +15,7 @@ from pymw.boinc.protocol.statuses import ErrorMask, Outcome, State
 from pymw_packager.names import platform_of
 
 from pymw_server.embedded.layout import Layout
-from pymw_server.embedded.records import parts, problems, tallies
+from pymw_server.embedded.records import bans, parts, problems, tallies
 from pymw_server.embedded.records.hosts import is_scripts
 from pymw_server.embedded.records.schema import HAS_LEFT
 
@@ -88,7 +88,8 @@ class HostSummary:
 
     Attributes:
         last_rpc: The unix time of its last request.
-        errors: The number of consecutive failures.
+        errors: The number of consecutive failures for which it is blamed.
+        failures: The same, whatever was at fault.
         in_progress: The number of results that it has.
         problem: The cause of its last failure.
         sandbox: What the sandbox of its last task has stopped, as in a log; "" if that is not known.
@@ -109,6 +110,8 @@ class HostSummary:
     problem: str = ""
     sandbox: str = ""
     stay_problem: str = ""
+    failures: int = 0
+    is_banned: bool = False
 
 
 # A moved result is not an attempt, unless its computer has finished it even so.
@@ -130,6 +133,7 @@ SELECT finished.sequence, workunit.* FROM finished JOIN workunit ON workunit.id 
 _HOSTS = f"""
 SELECT host.id, account.name AS account, domain_name, platform, os, client, ncpus, last_rpc, host.credit,
     errors, sandbox, stay_problem,
+    {problems.FAILURES_OF_HOST} AS failures, NOT ({bans.IS_ADMITTED}) AS is_banned,
     (SELECT count(*) FROM result WHERE result.host = host.id AND result.state = {State.IN_PROGRESS:d})
     AS in_progress,
     coalesce({problems.LAST_OF_HOST}, '') AS problem
@@ -214,7 +218,10 @@ def processors(db: sqlite3.Connection, since: float) -> int:
 
 def hosts(db: sqlite3.Connection, limit: int = -1) -> list[HostSummary]:
     """Return at most `limit` computers, or all, most recently seen first."""
-    return [HostSummary(**row) for row in db.execute(_HOSTS, (limit,))]
+    return [
+        HostSummary(**{**dict(row), "is_banned": bool(row["is_banned"])})
+        for row in db.execute(_HOSTS, (limit,))
+    ]
 
 
 def _finished(db: sqlite3.Connection, layout: Layout, row: sqlite3.Row) -> Finished:

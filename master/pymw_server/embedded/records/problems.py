@@ -16,9 +16,12 @@ _OF_BATCH = """
 SELECT result.id, result.workunit, problem FROM workunit JOIN result ON result.workunit = workunit.id
 WHERE batch = ? AND problem != '' LIMIT 2000"""
 
-# In a query of `host`. Only if its last results have failed: otherwise this would read all that it ever had.
-LAST_OF_HOST = """
-CASE WHEN host.errors > 0
+# In a query of `host`: the errors in a row that lists show. `errors` has only those for which the scheduler
+# blames the computer, and a kill or a crash may be the call's fault.
+FAILURES_OF_HOST = "max(host.errors, host.failures)"
+# The last of them. Only if its last results have failed: otherwise this would read all that it ever had.
+LAST_OF_HOST = f"""
+CASE WHEN {FAILURES_OF_HOST} > 0
 THEN (SELECT problem FROM result WHERE host = host.id AND problem != '' ORDER BY id DESC LIMIT 1) END"""
 
 

@@ -4,8 +4,8 @@ Times are unix times, lengths of time are seconds, and sizes are bytes. A column
 has the id of one of its rows, except `batch`, `program` and `stay`, which have names.
 
 Any change to a table, an index or a trigger after a release needs a higher SCHEMA. `pymw project serve` then
-copies the rows of an earlier database into these tables (migration.py). The only exceptions are the column
-`workunit.release` and the table `server`, and earlier_releases.py says why.
+copies the rows of an earlier database into these tables (migration.py). The only exceptions are the columns
+and tables in earlier_releases.py, which says why.
 """
 
 from __future__ import annotations

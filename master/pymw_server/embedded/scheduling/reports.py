@@ -182,6 +182,8 @@ def _take(
     processor_time.note_report(db, row["id"], report.elapsed, times, now)
     db.execute(_END, values)
     if digest is None:
+        if problem:
+            db.execute("UPDATE host SET failures = failures + 1 WHERE id = ?", (host,))
         _note_failure(db, row, host, report, fault, settings, now)
     else:
         messages.forget(db, row["id"])

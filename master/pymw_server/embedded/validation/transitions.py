@@ -65,6 +65,9 @@ UPDATE result SET state = {State.OVER:d}, outcome = {Outcome.DIDNT_NEED:d}
 WHERE workunit {_THESE} AND state = {State.UNSENT:d}"""
 _NEW = """
 INSERT INTO result (workunit, name, retry, created, state, nonce) VALUES (?, ?, ?, ?, ?, ?)"""
+_FORGIVE = """
+UPDATE host SET errors = 0, failures = 0
+WHERE id = (SELECT host FROM result WHERE id = ?) AND errors + failures > 0"""
 _ORIGINAL = """
 SELECT result.workunit, result.role, workunit.name,
     (SELECT count(*) FROM result WHERE workunit = workunit.id) AS results
@@ -400,10 +403,7 @@ def _judge(db: sqlite3.Connection, decision: Decision, now: float) -> None:
         db.execute(_STOP, (result,))
     # Only valid results make up for errors: a computer that invents results reports successes too.
     for result in decision.judged(Validity.VALID):
-        db.execute(
-            "UPDATE host SET errors = 0 WHERE id = (SELECT host FROM result WHERE id = ?) AND errors > 0",
-            (result,),
-        )
+        db.execute(_FORGIVE, (result,))
     if invalid := decision.judged(Validity.INVALID):
         marks = ",".join("?" * len(invalid))
         hosts = db.execute(f"SELECT host FROM result WHERE id IN ({marks})", invalid).fetchall()

@@ -59,17 +59,19 @@ FROM result JOIN workunit ON workunit.id = result.workunit
 WHERE result.state = {State.UNSENT:d} AND result.retry = 1 ORDER BY result.id LIMIT {SHOWN}"""
 _HOSTS = f"""
 SELECT host.id, host.domain_name, host.platform, host.os, host.client, host.ncpus, host.last_rpc,
-    host.credit, host.errors, host.cards, host.sandbox, host.stay_problem, account.name AS account_name,
+    host.credit, host.cards, host.sandbox, host.stay_problem, account.name AS account_name,
+    {problems.FAILURES_OF_HOST} AS failures, NOT ({bans.IS_ADMITTED}) AS is_banned,
     (SELECT count(*) FROM result WHERE result.host = host.id AND result.state = {State.IN_PROGRESS:d})
     AS in_progress,
     {problems.LAST_OF_HOST} AS problem
 FROM host LEFT JOIN account ON account.id = host.account
-WHERE NOT {HAS_LEFT} AND ({{condition}}) ORDER BY host.{{column}} DESC, host.id DESC LIMIT ?"""
+WHERE NOT {HAS_LEFT} AND ({{condition}}) ORDER BY {{order}} DESC, host.id DESC LIMIT ?"""
 _SEARCHED = "instr(lower(host.id || ' ' || host.domain_name || ' ' || coalesce(account.name, '')), lower(?))"
 _HOST = f"""
 SELECT host.*, account.name AS account_name, account.email,
+    {problems.FAILURES_OF_HOST} AS errors_in_a_row, NOT ({bans.IS_ADMITTED}) AS is_banned,
     (SELECT count(*) FROM result WHERE host = host.id AND state = {State.IN_PROGRESS:d}) AS in_progress,
-    EXISTS (SELECT 1 FROM ban WHERE kind = '{bans.COMPUTER}' AND id = host.id) AS is_banned
+    EXISTS (SELECT 1 FROM ban WHERE kind = '{bans.COMPUTER}' AND id = host.id) AS has_own_ban
 FROM host LEFT JOIN account ON account.id = host.account WHERE host.id = ?"""
 _PROBLEMS_OF_HOST = f"""
 SELECT result.id, result.workunit, result.problem, result.received, {_NAMED}
@@ -143,12 +145,12 @@ def hosts(db: sqlite3.Connection, after: str, search: str = "", by_errors: bool 
     Args:
         search: Text that their number, name or account must contain.
     """
-    column = "errors" if by_errors else "last_rpc"
-    condition = f"(host.{column}, host.id) < (?, ?)"
+    column, order = ("failures", problems.FAILURES_OF_HOST) if by_errors else ("last_rpc", "host.last_rpc")
+    condition = f"({order}, host.id) < (?, ?)"
     values: tuple[object, ...] = _pair(after, (1e300, 2**62))
     if search:
         condition, values = f"{_SEARCHED} AND {condition}", (search, *values)
-    query = _HOSTS.format(condition=condition, column=column)
+    query = _HOSTS.format(condition=condition, order=order)
     return _page(db, query, values, lambda row: f"{row[column]!r},{row['id']}")
 
 

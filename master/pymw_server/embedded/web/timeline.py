@@ -14,6 +14,7 @@ from dataclasses import dataclass
 from pymw.boinc.protocol.statuses import Outcome, State, Validity
 from pymw.durations import duration
 
+from pymw_server.embedded.records import bans
 from pymw_server.embedded.records.functions import IS_RUNNING
 from pymw_server.embedded.validation.transitions import Role
 from pymw_server.embedded.web import display
@@ -40,7 +41,7 @@ _DISCARDED = {
 
 _HOSTS = f"""
 SELECT host.id, host.last_rpc, host.paused_since, max(1, host.processors) AS processors,
-    host.domain_name, host.stay_problem, account.name AS account_name,
+    host.domain_name, host.stay_problem, account.name AS account_name, NOT ({bans.IS_ADMITTED}) AS is_banned,
     (SELECT count(*) FROM result WHERE host = host.id AND state = {State.IN_PROGRESS:d}) AS held,
     (SELECT count(DISTINCT result.id) FROM undelivered CROSS JOIN result ON result.id = undelivered.result
         WHERE result.host = host.id AND error != '') AS undelivered
@@ -137,10 +138,13 @@ class Row:
     pause: float | None = None
     stay_problem: str = ""
     undelivered: int = 0
+    is_banned: bool = False
 
     @property
     def state(self) -> str:
         """The computer's present activity, in a few words."""
+        if self.is_banned:
+            return "banned"
         if self.silence:
             return f"silent for {duration(self.silence)}"
         if self.pause is not None:
@@ -241,6 +245,7 @@ def read(db: sqlite3.Connection, began: float, active_since: float, now: float) 
                 pause=pause,
                 stay_problem=host["stay_problem"],
                 undelivered=host["undelivered"],
+                is_banned=bool(host["is_banned"]),
             )
         )
     every = [attempt for row in rows for attempt in row.attempts]

@@ -1,12 +1,15 @@
 """The pages in headless Chromium, as people see them."""
 
+import re
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
 import httpx
 import pytest
+from pymw.boinc.protocol.exit_statuses import ABORTED_VIA_GUI
 from pymw.cli.main import main
+from pymw.tasks.counts import FunctionCounts
 from pymw_server.embedded.http import serve
 from pymw_server.embedded.http.serve import Listening
 from pymw_server.embedded.layout import Layout
@@ -189,3 +192,33 @@ def test_a_computer_that_kills_every_call_comes_first_and_lists_show_its_ban(
     assert main(["project", "status", str(project.folder)]) == 0
     status = capsys.readouterr().out
     assert status.count("(banned)") == 1 and f"computer {killer.hostid} has failed 3 times in a row" in status
+
+
+def test_the_overview_names_only_causes_that_apply(
+    project: Project, http: httpx.Client, new_client: NewClient, submit: Submit, browser: Browser
+) -> None:
+    def overview() -> str:
+        browser.open(f"{url}owner/overview?still")
+        return str(browser.script("return document.querySelector('main').textContent"))
+
+    url, client = f"{http.base_url}/pymw/", new_client(ncpus=3)
+    for name in ("cancelled", "aborted", "banned"):
+        submit(name, batch="earlier")
+    client.ask()
+    project.cancel(["cancelled"])
+    client.fail("aborted_0", ABORTED_VIA_GUI)
+    client.ask(0)
+    client.ask(0)
+    submit("large_1", batch="large", function="f", memory_bound=1e13)
+    submit("small_1", batch="small", function="g")
+    project.note_calls("small", {"g": FunctionCounts(submitted=1000)})
+    sign_in(browser, url, project.owner_key())
+    assert re.search(r"\s1 no known computer can take it", overview()), "that is not why the 1000 wait"
+    assert main(["project", "ban", str(project.folder), "--computer", str(client.hostid)]) == 0
+    shown = overview()
+    assert dict(re.findall(r"(\w+): stopped after [^,]+, as ([a-z ]+)", shown)) == {
+        "cancelled": "its job was cancelled",
+        "aborted": "its volunteer has aborted it",
+        "banned": "its computer was banned",
+    }
+    assert "every active computer is banned" in shown and "when it has room" not in shown

@@ -233,7 +233,7 @@ def test_the_page_and_the_status_show_the_account(
     overview = html.unescape(read(site, f"{OWNER}/overview"))
     parts = "in calls: 3 s (38%), starting: 1 s (12%), handing over: 2 s (25%), discarded: 2 s (25%)"
     assert f'aria-label="{parts}"' in overview
-    assert "f 1: stopped after 2 s, as it began again on another processor" in overview, "in the timeline"
+    assert "f 1: stopped after 2 s, as its job was handed out again" in overview, "in the timeline"
     reason = "doesn't stay: its workers give no reason"
     for page in ("overview", "computers", "computer/2"):
         assert reason in html.unescape(read(site, f"{OWNER}/{page}"))

@@ -107,6 +107,7 @@ class Situation:
         packaging: returns the command that builds app versions, given platforms and a runtime.
         buildable: returns the platforms that the server would still build by itself.
         have_all_left: whether the last computers have left the project, as scripts' computers do.
+        are_all_banned: whether only banned computers have asked lately.
     """
 
     stopped: str = ""
@@ -122,6 +123,7 @@ class Situation:
     suspended: float | None = None
     buildable: Callable[[], Sequence[str]] = tuple
     have_all_left: bool = False
+    are_all_banned: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -165,6 +167,7 @@ class Holder:
         paused: since when the whole computer is suspended; None if it is not.
         is_silent: whether it has missed several requests, though perhaps not for long.
         is_displaced: whether it does not run there, although none of the project's tasks is in its way.
+        has_other_projects: whether its client is known to work for others, if the task is displaced.
         is_copy: whether it got the task because another computer is late with it.
         undelivered: None unless it has finished the task.
         shortfall: None unless its batch job is expected to end before the task.
@@ -180,6 +183,7 @@ class Holder:
     paused: float | None = None
     is_silent: bool = False
     is_displaced: bool = False
+    has_other_projects: bool = False
     is_copy: bool = False
     is_pausing: bool = False
     undelivered: Undelivered | None = None
@@ -308,6 +312,8 @@ def _obstacles_of_computers(project: Situation, last_request: float, now: float)
     elif not project.stopped and now - last_request > project.silence:
         silence = duration(now - last_request)
         yield Reason("silence", f"no computer has asked for {silence}; {_for_silence(project.url)}", True)
+    if project.are_all_banned:
+        yield Reason("banned", "every active computer is banned: lift a ban, or add another computer", True)
     if project.suspended is not None:
         since = moment(project.suspended, now)
         yield Reason("suspended", f"every computer is suspended since {since}: {_WHY_SUSPENDED}", True)
@@ -479,9 +485,10 @@ def _of_holder(project: Situation, holder: Holder, now: float) -> Reason:
     if holder.stage is Stage.DOWNLOADING:
         return Reason("downloading", f"{name} is downloading its packages or data")
     if holder.is_displaced:
-        return Reason(
-            "queued-there", f"queued on {name}, which works for another project, or lacks memory or a file"
-        )
+        cause = "may lack memory or a file for it"
+        if holder.has_other_projects:
+            cause = "also works for another project"
+        return Reason("queued-there", f"queued on {name}, which {cause}")
     if holder.stage is Stage.QUEUED:
         return Reason("queued-there", f"queued on {name}, behind other tasks")
     if holder.stage is Stage.HELD:

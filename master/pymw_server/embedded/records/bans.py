@@ -13,6 +13,7 @@ from pymw_server.embedded.records import accounts, hosts, printed_names
 from pymw_server.embedded.records.printed_names import typed_folder
 from pymw_server.embedded.records.schema import HAS_LEFT
 from pymw_server.embedded.validation import transitions
+from pymw_server.embedded.validation.causes import Cause
 
 ACCOUNT, COMPUTER = "account", "computer"
 # For rows of `host`. Each start of a script is a new computer, so the ban of one holds for its whole node.
@@ -132,4 +133,5 @@ def _give_up_tasks(db: sqlite3.Connection, computers: Iterable[int], now: float)
     for computer in computers:
         held = "SELECT id, workunit FROM result WHERE host = ? AND state = ?"
         for row in db.execute(held, (computer, State.IN_PROGRESS)).fetchall():
+            db.execute("UPDATE result SET cause = ? WHERE id = ?", (Cause.BANNED.value, row["id"]))
             transitions.give_up(db, row, Outcome.CLIENT_DETACHED, now)

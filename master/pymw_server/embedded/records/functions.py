@@ -161,16 +161,15 @@ def summaries(db: sqlite3.Connection, since: float, now: float) -> list[Function
     Args:
         since: The unix time after which a computer must have asked for its tasks to count as running.
     """
-    functions = [summary for summary, _ in _with_rows(db, since, now)]
-    return sorted(functions, key=lambda each: (each.waiting + each.running == 0, -each.created))
+    return [summary for summary, _ in with_programs(db, since, now)]
 
 
 def progress(db: sqlite3.Connection, batches: Collection[str], now: float) -> dict[str, Progress]:
     """Return the progress of each batch's program, or of the later start that continues it."""
     by_program = defaultdict(list)
-    for summary, rows in _with_rows(db, math.inf, now):
-        for row in rows:
-            by_program[row["program"]].append(summary)
+    for summary, programs in with_programs(db, math.inf, now):
+        for program in programs:
+            by_program[program].append(summary)
     return {batch: _progress(by_program.get(program_of_batch(batch, by_program), ())) for batch in batches}
 
 
@@ -197,10 +196,10 @@ def program_of_batch(batch: str, programs: Collection[str]) -> str:
     return program if is_submission else batch
 
 
-def _with_rows(
+def with_programs(
     db: sqlite3.Connection, since: float, now: float
-) -> list[tuple[FunctionSummary, list[sqlite3.Row]]]:
-    """Return each function's summary, with the rows that it stands for."""
+) -> list[tuple[FunctionSummary, list[str]]]:
+    """Return the `summaries`, each with the programs whose jobs it counts."""
     rows = db.execute(_FUNCTIONS, {"expiry": now - LEASE_SECONDS}).fetchall()
     gone = sorted({row["program"] for row in rows if row["is_expired"]})
     running = _calls(db, _RUNNING, since=since) if since < math.inf else {}
@@ -208,7 +207,11 @@ def _with_rows(
     groups = defaultdict(list)
     for row in rows:
         groups[row["shown_as"], row["function"]].append(row)
-    return [(_summary(group, running, left_behind), group) for group in groups.values()]
+    functions = [
+        (_summary(group, running, left_behind), [row["program"] for row in group])
+        for group in groups.values()
+    ]
+    return sorted(functions, key=lambda each: (each[0].waiting + each[0].running == 0, -each[0].created))
 
 
 def running_jobs(db: sqlite3.Connection, since: float) -> int:

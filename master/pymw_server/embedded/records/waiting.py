@@ -7,6 +7,7 @@ import math
 import sqlite3
 from collections.abc import Callable, Collection, Iterable, Sequence
 from functools import cache, partial
+from itertools import product
 
 from pymw.boinc.protocol import jobs, waiting_reasons
 from pymw.boinc.protocol.exit_statuses import UNSTARTED_LATE
@@ -23,10 +24,12 @@ from pymw_server.embedded import signing_key
 from pymw_server.embedded.records import (
     app_versions,
     attendance,
+    bans,
     builds,
     database,
     functions,
     hosts,
+    last_requests,
     load_pauses,
     memory_kills,
     owners_builds,
@@ -40,7 +43,8 @@ from pymw_server.embedded.records import (
     undelivered,
 )
 from pymw_server.embedded.records.functions import FunctionSummary
-from pymw_server.embedded.scheduling import pauses, workload
+from pymw_server.embedded.records.schema import program_of
+from pymw_server.embedded.scheduling import cards, pauses, workload
 from pymw_server.embedded.scheduling.forecast import Function, Predictor, Serving
 from pymw_server.embedded.settings import Settings
 from pymw_server.embedded.validation import deadlines
@@ -76,18 +80,26 @@ SELECT last_rpc, last_rpc + period AS due FROM host
 WHERE last_rpc >= :since AND {attendance.IS_ON_TIME} AND paused_since IS NULL AND processors > (
     SELECT total(width) FROM result WHERE host = host.id AND state = {State.IN_PROGRESS:d} AND card = '')
     AND processors > (SELECT count(*) FROM stay WHERE host = host.id AND {stays.STAYING})
+    AND {bans.IS_ADMITTED}
 ORDER BY due LIMIT 1"""
+_ARE_ALL_BANNED = f"""
+SELECT EXISTS (SELECT 1 FROM host WHERE last_rpc >= ?1)
+    AND NOT EXISTS (SELECT 1 FROM host WHERE last_rpc >= ?1 AND {bans.IS_ADMITTED})"""
 
 _SAMPLE = 50  # workunits of each group whose reasons are looked up
-_OPEN = "SELECT name, calls FROM workunit WHERE canonical IS NULL AND error_mask = 0"
+_EXPLAINED = 25  # functions, among which these are shared
+_OPEN = f"""
+SELECT name, {program_of("workunit")} AS program, function, calls - delivered AS calls FROM workunit
+WHERE canonical IS NULL AND error_mask = 0"""
 _HELD = f"""{_OPEN} AND id IN (
     SELECT workunit FROM result WHERE state = {State.IN_PROGRESS:d} AND NOT ({functions.IS_RUNNING}))"""
-# Retries and old jobs tend to be sent first: the sample takes both ends of the queue.
-_UNSENT = f"""{_OPEN} AND id IN (
-    SELECT workunit FROM (SELECT workunit FROM result INDEXED BY result_unsent
-        WHERE state = {State.UNSENT:d} ORDER BY retry, id LIMIT {_SAMPLE})
-    UNION SELECT workunit FROM (SELECT workunit FROM result INDEXED BY result_unsent
-        WHERE state = {State.UNSENT:d} ORDER BY retry DESC, id DESC LIMIT {_SAMPLE}))
+_QUEUE = f"""
+SELECT workunit FROM result INDEXED BY result_turn
+WHERE state = {State.UNSENT:d} AND card = :card AND program = :program"""
+# Retries and old jobs tend to be sent first: the sample takes both ends of a program's queue.
+_UNSENT = f"""{_OPEN} AND function = :function AND id IN (
+    SELECT workunit FROM ({_QUEUE} ORDER BY retry, priority DESC, id LIMIT {_SAMPLE})
+    UNION SELECT workunit FROM ({_QUEUE} ORDER BY retry DESC, priority, id DESC LIMIT {_SAMPLE}))
 AND NOT EXISTS (SELECT 1 FROM result WHERE workunit = workunit.id AND state = {State.IN_PROGRESS:d})"""
 
 
@@ -122,24 +134,42 @@ class TaskAccount:
 def account(db: sqlite3.Connection, settings: Settings, now: float, stopped: str = "") -> TaskAccount:
     """Return where the project's tasks are. `stopped` is why the server does not run, or ""."""
     since = math.inf if stopped else active_since(settings, now)
-    summaries = functions.summaries(db, since, now)
-    unexplained = sum(function.waiting for function in summaries)
+    with database.snapshot(db):
+        summaries = functions.with_programs(db, since, now)
+        waiting = [each for each in summaries if each[0].waiting][:_EXPLAINED]
+        held = db.execute(_HELD, {"since": since}).fetchall()
+        groups = [group for each in waiting for group in _groups(db, *each, held)]
+        most = 2 * _SAMPLE // max(1, len(waiting))
+        samples = [(waiting_reasons.spread(rows, most), total) for rows, total in groups]
+        names = [row["name"] for rows, _ in samples for row in rows]
+        reasons = of_workunits(db, settings, names, now, stopped)
+        successes, _ = tallies.totals(db)
+        running_jobs = functions.running_jobs(db, since)
     census = Census()
-    held = db.execute(_HELD, {"since": since}).fetchall()
-    held_calls = min(unexplained, sum(row["calls"] for row in held))
+    for rows, total in samples:
+        sample = [(reasons[row["name"]], row["calls"]) for row in rows]
+        census.add([(reason, calls) for reason, calls in sample if not reason.is_running], total)
+    return TaskAccount([summary for summary, _ in summaries], census.shares(), running_jobs, successes)
+
+
+def _groups(
+    db: sqlite3.Connection, summary: FunctionSummary, names: Collection[str], held: Sequence[sqlite3.Row]
+) -> list[tuple[list[sqlite3.Row], int]]:
+    """Return a function's jobs that wait on computers and in the queue, each with their number of tasks.
+
+    Only its own jobs explain a function: another one may need a GPU, or its program may be gone.
+
+    Args:
+        names: Of the programs that have submitted its jobs.
+        held: All rows of _HELD.
+    """
+    own = [row for row in held if row["function"] == summary.function and row["program"] in names]
+    held_calls = min(summary.waiting, sum(row["calls"] for row in own))
+    unsent: list[sqlite3.Row] = []
+    for program, card in product(names, ("", cards.ANY)):
+        unsent += db.execute(_UNSENT, {"card": card, "program": program, "function": summary.function})
     # The calls that are still in a program wait for the same as the jobs that no computer has.
-    groups = (
-        (waiting_reasons.spread(held, _SAMPLE), held_calls),
-        (db.execute(_UNSENT).fetchall(), unexplained - held_calls),
-    )
-    for rows, total in groups:
-        calls = {row["name"]: row["calls"] for row in rows}
-        reasons = of_workunits(db, settings, calls, now, stopped)
-        census.add(
-            [(reason, calls[name]) for name, reason in reasons.items() if not reason.is_running], total
-        )
-    successes, _ = tallies.totals(db)
-    return TaskAccount(summaries, census.shares(), functions.running_jobs(db, since), successes)
+    return [(own, held_calls), (unsent, summary.waiting - held_calls)]
 
 
 def warnings(db: sqlite3.Connection, settings: Settings, now: float) -> list[str]:
@@ -231,6 +261,7 @@ def _situation(db: sqlite3.Connection, settings: Settings, now: float, stopped: 
         computers=app_versions.computers(db, now),
         last_request=hosts.last_request(db),
         have_all_left=hosts.have_all_left(db, active_since(settings, now)),
+        are_all_banned=bool(db.execute(_ARE_ALL_BANNED, (active_since(settings, now),)).fetchone()[0]),
         silence=pauses.silence(settings.next_rpc_delay),
         next_try=hosts.next_try(db, settings, now - DAY),
         url=settings.url,
@@ -346,6 +377,8 @@ def _holder(db: sqlite3.Connection, result: sqlite3.Row, now: float) -> Holder:
     if result["due"] is not None:  # the worker of a guest speaks for itself
         # Only the server knows whether a crowd has stretched its pause.
         is_silent = now - result["due"] > SILENCE and result["stalled"] is not None
+    is_displaced = result["stalled"] is not None and not result["stay"]
+    request = last_requests.find(db, result["host"]) if is_displaced else None
     return Holder(
         computer=result["host"],
         deadline=result["deadline"],
@@ -356,7 +389,8 @@ def _holder(db: sqlite3.Connection, result: sqlite3.Row, now: float) -> Holder:
         postponed=result["postponed"] or "",
         paused=result["paused_since"],
         is_silent=is_silent,
-        is_displaced=result["stalled"] is not None and not result["stay"],
+        is_displaced=is_displaced,
+        has_other_projects=request is not None and request.has_other_projects,
         is_pausing=bool(result["is_pausing"]),
         is_copy=result["role"] == Role.COPY.value,
         undelivered=undelivered.of_result(db, result["id"], now),

@@ -36,6 +36,7 @@ class Cause(Enum):
     INSTALLATION = "installation"  # the same for its copy of the app version, so that the task never started
     UNSHARED = "unshared"  # the computer does not see the program's disk (records/shared_disks.py)
     LEFT = "left"  # the computer has left the project while it had the task
+    BANNED = "banned"  # the owner has banned or removed it while it had the task
     LARGE = "large"  # the running task has used most of its batch job's memory (records/memory_kills.py)
     MEMORY = "memory"  # it has used too much of that
     KILLED = "killed"  # the task was killed, although its computer had room (kills.py)

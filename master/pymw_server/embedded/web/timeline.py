@@ -11,11 +11,13 @@ from collections import defaultdict
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from pymw.boinc.protocol.statuses import Outcome, State, Validity
+from pymw.boinc.protocol.exit_statuses import ABORTED_BY_PROJECT, ABORTED_VIA_GUI, OVERDUE, UNSTARTED_LATE
+from pymw.boinc.protocol.statuses import ErrorMask, Outcome, State, Validity
 from pymw.durations import duration
 
 from pymw_server.embedded.records import bans
 from pymw_server.embedded.records.functions import IS_RUNNING
+from pymw_server.embedded.validation.causes import Cause
 from pymw_server.embedded.validation.transitions import Role
 from pymw_server.embedded.web import display
 
@@ -32,11 +34,20 @@ _SHORTEST, _LONGEST = 60.0, 7 * 86_400.0  # seconds that the timeline covers
 _THINNEST = 1.0  # units, so that the shortest task is visible
 # A straggler has run this many times as long as its function's median, and for this many seconds.
 _STRAGGLER_FACTOR, _STRAGGLER_SECONDS = 3, 30.0
-_DISCARDED = {
-    Outcome.DIDNT_NEED: "another computer was quicker",
+# Why an attempt was stopped, by what was recorded then.
+_CAUSES = {
+    Cause.BANNED.value: "its computer was banned",
+    Cause.LEFT.value: "its computer has left",
+    Cause.MEMORY.value: "its batch job had too little memory",
+    Cause.UNSHARED.value: "its computer lacks the shared disk",
+}
+_OUTCOMES = {
     Outcome.NO_REPLY: "its deadline has passed",
     Outcome.CLIENT_DETACHED: "its computer has lost it",
-    Outcome.CLIENT_ERROR: "it was aborted",
+}
+_EXIT_STATUSES = {
+    ABORTED_VIA_GUI: "its volunteer has aborted it",
+    **dict.fromkeys((UNSTARTED_LATE, OVERDUE), "its deadline has passed"),
 }
 
 _HOSTS = f"""
@@ -50,7 +61,10 @@ WHERE last_rpc >= ? ORDER BY last_rpc DESC LIMIT {_COMPUTERS}"""
 _RESULTS = """
 SELECT result.workunit, result.sent, result.started, result.received, result.elapsed, result.outcome,
     result.problem, result.role, result.state, result.held, result.held_until, result.lost, result.validity,
-    workunit.name, workunit.function, workunit.calls
+    result.cause, result.exit_status, workunit.name, workunit.function, workunit.calls, workunit.error_mask,
+    workunit.canonical,
+    result.role = 'moved' AND EXISTS (SELECT 1 FROM result AS later INDEXED BY result_workunit
+        WHERE later.workunit = result.workunit AND later.id > result.id AND later.retry) AS is_replaced
 FROM result JOIN workunit ON workunit.id = result.workunit WHERE result.host = :host AND"""
 _FINISHED = f"""{_RESULTS} result.received >= :first AND (result.elapsed > 0 OR result.problem != '')
 ORDER BY result.received DESC LIMIT {_BARS_OF_COMPUTER}"""
@@ -85,11 +99,25 @@ class Attempt:
         """Why its work is not used, though it has not failed; "" if it is used."""
         if self.is_running:
             return ""
-        if self.row["role"] == Role.MOVED.value and self.row["outcome"] == Outcome.DIDNT_NEED:
-            return "it began again on another processor"
-        if self.row["validity"] == Validity.INVALID:
-            return "its result differs from the valid one"
-        return _DISCARDED.get(Outcome(self.row["outcome"]), "")
+        row = self.row
+        if row["outcome"] == Outcome.SUCCESS:
+            return "its result differs from the valid one" if row["validity"] == Validity.INVALID else ""
+        recorded = (
+            _CAUSES.get(row["cause"])
+            or _OUTCOMES.get(row["outcome"])
+            or _EXIT_STATUSES.get(row["exit_status"])
+        )
+        if recorded:
+            return recorded
+        if row["is_replaced"]:
+            return "its job was handed out again"
+        if row["outcome"] != Outcome.DIDNT_NEED and row["exit_status"] != ABORTED_BY_PROJECT:
+            return "its computer has given it back"
+        if row["error_mask"]:
+            return (
+                "its job was cancelled" if row["error_mask"] & ErrorMask.CANCELLED else "its job has failed"
+            )
+        return "it was not needed" if row["canonical"] is None else "another attempt was quicker"
 
     @property
     def lost(self) -> float:

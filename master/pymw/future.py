@@ -50,6 +50,13 @@ _nothing = Ending(ending.LOST)
 _OPEN = (PENDING, RUNNING)
 
 
+class Chunk(NamedTuple):
+    """The name of a function, and the number of its calls that one task of a map makes."""
+
+    function: str
+    calls: int
+
+
 class Future(concurrent.futures.Future[T]):
     """The result of a task that was submitted to a Master, once there is one.
 
@@ -91,6 +98,7 @@ class Future(concurrent.futures.Future[T]):
         "call",
         "carried",
         "checkpoints",
+        "chunk",
         "end",
         "key",
         "options",
@@ -126,6 +134,7 @@ class Future(concurrent.futures.Future[T]):
         self.key: bytes | None = None
         self.record: Any = None
         self.checkpoints = ""
+        self.chunk: Chunk | None = None
         self.submitted = time.time()
         self.started: float | None = None
         self.attempts = 0
@@ -485,6 +494,9 @@ class Owner:
 
     def note_cancelled(self, task: Future[Any]) -> None:
         """Stop working on a task that was cancelled."""
+
+    def note_repeated(self, task: Future[Any]) -> None:
+        """Note that other tasks make the calls for which a finished chunk has no value."""
 
     def recall(self, task: Future[Any], when: Recall) -> bool:
         """Cancel a task if it is certain never to begin; return False if no project can tell that."""

@@ -15,5 +15,6 @@ def as_before_2(folder):
             DROP TABLE server;
             ALTER TABLE workunit DROP COLUMN release;
             ALTER TABLE host DROP COLUMN failures;
+            DROP TABLE function_report;
             """
         )

@@ -22,6 +22,7 @@ from pymw_worker.stay import messages
 
 from tests.embedded.server_core import INPUTS, Given, ServerCore
 from tests.embedded.simulated_client import POLL, Client, Mode, Model, Task
+from tests.embedded.simulated_programs import Programs
 from tests.embedded.simulated_room import SmallClient
 
 __all__ = ["BEGIN", "HOUR", "Mode", "Model", "Run", "Simulation", "optimum", "volunteers"]
@@ -119,6 +120,8 @@ class Run:
 class Simulation:
     """A project and its clients. It checks that no task ends twice, and that no computer has one twice.
 
+    It also compares the counts of the owner's pages with what the programs have got.
+
     Args:
         outages: For each restart of the server, its seconds after the submission, and how long it takes.
         saves_every: The seconds of a typical computer between a task's checkpoints.
@@ -195,6 +198,7 @@ class Simulation:
 
     def _until_the_end(self, workunits: list[Workunit]) -> list[float]:
         ends: dict[int, float] = {}
+        programs = Programs(self._server.db, workunits)
         events = [(client.next_event(), number) for number, client in enumerate(self._clients)]
         heapq.heapify(events)
         while len(ends) < len(self._sizes):
@@ -211,6 +215,8 @@ class Simulation:
             for row in self._server.db.execute("SELECT * FROM finished WHERE sequence > ?", (len(ends),)):
                 assert row["workunit"] not in ends
                 ends[row["workunit"]] = now - BEGIN
+                programs.receive(row["workunit"])
+            programs.compare(now)
             heapq.heappush(events, (max(now, client.next_event()), number))
         for client in self._clients:
             client.advance(now)

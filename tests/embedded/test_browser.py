@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
 import httpx
+import pymw
 import pytest
 from pymw.boinc.protocol.exit_statuses import ABORTED_VIA_GUI
 from pymw.cli.main import main
@@ -222,3 +223,36 @@ def test_the_overview_names_only_causes_that_apply(
         "banned": "its computer was banned",
     }
     assert "every active computer is banned" in shown and "when it has room" not in shown
+
+
+def every_fourth_raises(number: int) -> int:
+    if number % 4 == 0:
+        raise ValueError(f"bad {number}")
+    return number
+
+
+def test_all_pages_count_a_map_s_calls_and_errors_also_after_its_program(
+    lab: Lab, browser: Browser, capsys
+) -> None:
+    def check() -> None:
+        browser.open(f"{url}owner/overview?still")
+        assert browser.text("tbody tr").split()[-7:] == ["200", "of", "200", "0", "0", "150", "50"]
+        browser.open(f"{url}owner/batches")
+        assert re.search(r"200 of 200 tasks\s+150\s+50\s", browser.text("tbody tr"))
+        browser.open(f"{url}owner/failed")
+        errors = re.findall(r"1×\s+ValueError: bad (\d+)", browser.text(".errors"))
+        assert "50 failed tasks" in browser.text() and sorted(map(int, errors)) == list(range(0, 200, 4))
+        assert main(["project", "status", str(lab.project.folder)]) == 0
+        assert re.search(r"every_fourth_raises .* 0 +0 +150 +50", capsys.readouterr().out)
+
+    url = lab.project.settings.url
+    lab.add_client(2)
+    browser.size(1280)
+    sign_in(browser, url, lab.project.owner_key())
+    with lab.explaining(), pymw.Master("boinc", project=lab.project.folder) as master:
+        for _ in master.map(every_fourth_raises, range(200), errors="return", timeout=240):
+            (summary,) = lab.project.account().functions
+            assert summary.tasks <= 200 and summary.done <= 150
+        wait_for(lambda: sum(map(lab.project.account().count, ("done", "failed"))) == 200, "the report")
+        check()
+    check()

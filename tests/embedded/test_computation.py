@@ -90,7 +90,8 @@ def test_futures_commands_and_pages_give_one_account(
             assert read(site, f"{OWNER}/all").count("queued on computer 1") == 3
         finally:
             master.cancel()
-    assert counts(project) == {} and project.counts().failed == project.counts().succeeded == 0
+    assert counts(project) == {"simulate": (0, 0, 1, 1)}, "the counts outlast the jobs"
+    assert project.counts().failed == project.counts().succeeded == 0
 
 
 def test_the_timeline_shows_idle_computers_and_stragglers(project, new_client, submit, results):

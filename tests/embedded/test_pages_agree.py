@@ -4,11 +4,14 @@ import re
 import time
 
 import pytest
+from pymw.boinc.protocol import rpc_format
+from pymw.boinc.protocol.markup import Fields
 from pymw.cli.main import main
 from pymw.tasks.counts import FunctionCounts
 from pymw_server.cli import project_tables
 from pymw_server.embedded.records import functions
 from pymw_server.embedded.records.time_shares import TimeShares
+from pymw_server.embedded.rpc import job_format
 from pymw_server.embedded.web import rendering
 
 from tests.embedded.site import OWNER, read
@@ -144,3 +147,40 @@ def test_a_colour_of_the_timeline_has_no_other_meaning():
     rules = re.findall(r"([^{}]+)\{ fill: (#\w{6});", rendering.static_file("style.css").decode())
     colours = [colour for _, colour in rules]
     assert len(colours) > 5 and len(set(colours)) == len(colours)
+
+
+@pytest.mark.parametrize(("chunksize", "calls"), [(1, 100), (10, 95)])
+def test_calls_count_once_while_their_program_runs_and_after_it_has_left(project, submit, chunksize, calls):
+    def counted(seconds):
+        with project._reading() as db:
+            (summary,) = functions.summaries(db, 0, time.time() + seconds)
+        return summary.waiting, summary.done, summary.failed
+
+    run, half = RUNS[0], 50 // chunksize
+    for number in range(2):
+        submit(f"{run}_{number}", batch=run, function="simulate", calls=half)
+    with project._writing() as db:
+        db.execute("UPDATE workunit SET delivered = ? WHERE id = 1", (40 // chunksize,))
+    project.note_calls(run, {"simulate": FunctionCounts(calls, finished=30, failed=10, chunksize=chunksize)})
+    assert counted(0) == counted(60) == (calls - 40, 30, 10)
+    with project._writing() as db:
+        db.execute("UPDATE workunit SET canonical = id")
+    assert counted(0) == (calls - 40, 30, 10), "the program has not read them yet"
+    assert counted(60) == (0, calls - 10, 10)
+
+
+def test_only_the_latest_programs_that_are_over_stay_counted(project, submit):
+    for number in range(22):
+        submit(f"run{number}_1", batch=f"run{number}", function="simulate")
+        project.note_calls(f"run{number}", {"simulate": FunctionCounts(2, finished=1, failed=number == 0)})
+        project.cancel(batch=f"run{number}")
+        project.forget(f"run{number}")
+    for days, kept in ((0, [0, *range(2, 22)]), (8, [])):
+        with project._writing() as db:
+            functions.forget(db, time.time() + days * 86_400)
+        assert {each.program for each in project.account().functions} == {f"run{number}" for number in kept}
+
+
+def test_the_causes_of_failures_travel_by_url():
+    counts = {"größe": FunctionCounts(9, 3, 4, 1, True, 5, {"KeyError: '<a> & ü'": 3, "2 %20": 1})}
+    assert job_format.read_counts(Fields(rpc_format.counts(counts))["functions"]) == counts

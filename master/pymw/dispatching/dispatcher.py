@@ -29,7 +29,7 @@ import logging
 import threading
 import time
 import weakref
-from collections import Counter, defaultdict
+from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import AbstractContextManager, ExitStack, nullcontext, suppress
 from pathlib import Path
@@ -37,7 +37,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 from pymw import results
 from pymw.boinc.protocol.waiting_reasons import Share
-from pymw.dispatching import account
+from pymw.dispatching import account, call_counts
 from pymw.dispatching.checkpoints import Checkpoints
 from pymw.dispatching.copied_generators import CopiedGenerators
 from pymw.dispatching.marks import Marks
@@ -60,7 +60,6 @@ from pymw.results.origins import Readers
 from pymw.system import doubts, interrupts, program_end
 from pymw.system.unread import UnreadFailures
 from pymw.tasks import ending
-from pymw.tasks.counts import FunctionCounts
 from pymw.tasks.ending import Ending
 from pymw.tasks.findings import Findings
 
@@ -114,7 +113,6 @@ class Dispatcher(Owner):
 
     Attributes:
         counts: Its tasks by outcome.
-        function_counts: The same for each function, by its name.
         sources: The maps, which may submit more tasks.
         width: How many tasks the interface runs at once.
         keeps_running: Whether a task counts as running as soon as the interface has it.
@@ -134,7 +132,7 @@ class Dispatcher(Owner):
             files: Keeps the output files of tasks; None for the default folder.
         """
         self.counts = {"submitted": 0, "finished": 0, "failed": 0, "cancelled": 0}
-        self.function_counts: defaultdict[str, FunctionCounts] = defaultdict(FunctionCounts)
+        self._call_counts = call_counts.CallCounts()
         self.sources = TaskSources()
         self.width = Width(interface)
         self._begin()
@@ -171,7 +169,7 @@ class Dispatcher(Owner):
         self.display: Stoppable | None = None
         self.printed: PrintedOutput | None = None
         self._thread = threading.Thread(target=self._work, name="pymw dispatcher", daemon=True)
-        interface.function_counts = self.function_counts
+        interface.function_counts = self._call_counts.functions
         interface.preparation.display = self._stage_display
         interface.open(self)
         try:
@@ -202,7 +200,7 @@ class Dispatcher(Owner):
             if task.options.outputs:
                 self._files.count(task)
             self._queue.put(task)
-            self._count_new(work.name)
+            self._count_new(work.name, task)
             self._tell()
         if self._refused.get(work) is not None:
             self._hold_back([work])
@@ -211,11 +209,11 @@ class Dispatcher(Owner):
     def note_single_call(self, task: Task) -> None:
         """Note that the program has submitted a task by itself, and not as part of a map."""
 
-    def _count_new(self, function: str) -> None:
+    def _count_new(self, function: str, task: Task) -> None:
         """Count a submitted task. Call it with the lock held."""
         self._open += 1
         self.counts["submitted"] += 1
-        self.function_counts[function].submitted += 1
+        self._call_counts.add_task(function, task.chunk)
 
     @property
     def is_open(self) -> bool:
@@ -348,7 +346,11 @@ class Dispatcher(Owner):
         if self.spot_checks:
             self.spot_checks.note_cancelled(task)
         self.checkpoints.remove([task])
-        self._count({(task.work.name, "cancelled"): 1})
+        self._count({"cancelled": 1}, call_counts.cancelled(task))
+
+    def note_repeated(self, task: Task) -> None:
+        with self._lock:
+            self._call_counts.remove_repeated(task)
 
     def recall(self, task: Task, when: Recall) -> bool:
         return not (task.done() or self._closing) and self._interface.recall(task, when)
@@ -508,13 +510,16 @@ class Dispatcher(Owner):
 
     def settle(self, settled: list[Settled]) -> None:
         """Settle the futures of tasks that have ended."""
-        ended: Counter[tuple[str, str]] = Counter()
+        ended: Counter[str] = Counter()
+        outcomes: list[call_counts.Outcome] = []
         raised: BaseException | None = None
         if self.spot_checks:
             self.spot_checks.offer(settled)
         self.checkpoints.remove([task for task, _, error, _ in settled if is_computed(error)])
         for task, value, error, end in settled:
             work = task.work  # an Executor's task drops it when it has ended
+            # Before the program gets the value, because a map's reader empties that of a chunk.
+            of_calls = [] if task.done() else call_counts.ended(work.name, task.chunk, value, error, end)
             try:
                 settled_now = task.settle(value, error, end)
             except BaseException as cause:  # Exceptions are logged by concurrent.futures
@@ -524,18 +529,18 @@ class Dispatcher(Owner):
                 else:
                     doubts.log_exception("a callback of the program (add_done_callback) failed")
             if settled_now:
-                ended[work.name, "finished" if error is None else "failed"] += 1
-        self._count(ended)
+                ended["finished" if error is None else "failed"] += 1
+                outcomes += of_calls
+        self._count(ended, outcomes)
         if raised is not None:
             raise raised
 
-    def _count(self, ended: Mapping[tuple[str, str], int]) -> None:
-        """Count tasks that have ended, given their numbers by function and outcome."""
+    def _count(self, ended: Mapping[str, int], outcomes: list[call_counts.Outcome]) -> None:
+        """Count tasks that have ended, given their numbers by outcome, and the outcomes of their calls."""
         with self._lock:
-            for (function, how), number in ended.items():
+            self._call_counts.add_outcomes(outcomes, is_open=self.sources.tasks_to_come() != 0)
+            for how, number in ended.items():
                 self.counts[how] += number
-                self.function_counts[function].add(how, number)
-                self.function_counts[function].is_open = self.sources.tasks_to_come() != 0
                 self._open -= number
             if self._open == 0:
                 self._idle.notify_all()
@@ -585,6 +590,7 @@ class Dispatcher(Owner):
         """Complete a new task; `files` is the key of the files that it names. Raises FunctionError."""
         options, work = task.options, task.work
         self._generators.note_new(task)
+        task.chunk = call_counts.chunk_of(task, args)
         # Tasks of the worker, which has the runtimes, run in another folder unless they share the disk.
         is_elsewhere = self._interface.has_runtimes and not options.shared_disk
         if task.bundle is not None and (options.files or options.outputs or is_elsewhere):

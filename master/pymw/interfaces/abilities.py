@@ -368,7 +368,7 @@ class ShowsProgress:
     """Whether a later program can collect the values of this one's tasks; set before `open`."""
 
     function_counts: Mapping[str, FunctionCounts] = {}
-    """The master's current numbers of tasks, by the name of their function; set before `open`."""
+    """The master's current numbers of calls, by the name of their function; set before `open`."""
 
     def progress(self, task: Task) -> float:
         """Return how much of a running task is done, from 0 to 1; 0 if unknown."""

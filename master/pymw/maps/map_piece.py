@@ -267,7 +267,11 @@ class MapPiece:
                     return
         if self._is_chunk and not future.cancelled():
             self._futures = [_checked(future, self.size)]
-            if self._shares_out_doubt(future) or self._is_replaced(self._futures[0]):
+            if self._shares_out_doubt(future):
+                return
+            if self._is_replaced(self._futures[0]):
+                if isinstance(future, Future):
+                    future.owner.note_repeated(future)
                 return
         for number in self._failed_calls():
             position = self.first + number

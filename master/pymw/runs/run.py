@@ -28,6 +28,7 @@ from typing import Any
 from pymw_packager.warn_once import WarnOnce
 
 from pymw import results, terminal
+from pymw.dispatching import call_counts
 from pymw.dispatching.dispatcher import Dispatcher, Match, Settled, is_computed
 from pymw.dispatching.marks import Marks
 from pymw.errors import TRUSTED_ADVICE, ArgumentError, PyMWError, RunError, UntrustedResult, ValueLost
@@ -335,8 +336,8 @@ class RunDispatcher(Dispatcher):
                 timeout,
             )
 
-    def _count(self, ended: Mapping[tuple[str, str], int]) -> None:
-        super()._count(ended)
+    def _count(self, ended: Mapping[str, int], outcomes: list[call_counts.Outcome]) -> None:
+        super()._count(ended, outcomes)
         if self._calls.count():
             with self._lock:
                 self._idle.notify_all()
@@ -400,7 +401,7 @@ class RunDispatcher(Dispatcher):
         has_other_state = error is None if stored.state == store.FAILED else raises
         with interrupts.delayed:
             with self._lock:
-                self._count_new(task.work.name)
+                self._count_new(task.work.name, task)
             if has_other_state:
                 self.keep([(task, value, error, end)])
             else:
@@ -563,7 +564,7 @@ class RunDispatcher(Dispatcher):
             self._cancel_work(task)
         if self._adopts and not self._is_leaving:
             self.checkpoints.remove([task])
-        self._count({(task.work.name, "cancelled"): 1})
+        self._count({"cancelled": 1}, call_counts.cancelled(task))
 
     def _cancel_work(self, task: Task) -> None:
         super()._cancel_work(task)

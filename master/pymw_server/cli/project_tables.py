@@ -116,7 +116,8 @@ def _print_functions(functions: Sequence[FunctionSummary]) -> None:
     rows, batches = [], [each.batch for each in functions]
     for each in functions[:_FUNCTIONS]:
         counts = [f"{getattr(each, state):,}" for state in _STATES]
-        rows.append([each.function or "–", _label(each.batch, batches), *counts])
+        program = _label(each.batch, batches) + " (ended)" * each.is_over
+        rows.append([each.function or "–", program, *counts])
     if rows:
         print_table(["function", "program", *_STATES], rows, set(_STATES))
     if len(functions) > len(rows):

@@ -67,11 +67,15 @@ def function_element(name: str) -> str:
 
 
 def counts(functions: Mapping[str, FunctionCounts]) -> str:
-    """Write a program's numbers of tasks, by function."""
+    """Write a program's numbers of calls, by function."""
     parts = []
-    for name, numbers in functions.items():
-        fields = [element(field, int(number)) for field, number in asdict(numbers).items()]
-        parts.append(block("counts", function_element(name), *fields))
+    for name, counted in functions.items():
+        numbers = asdict(counted)
+        causes = [
+            element("cause", f"{calls} {quote(cause)}") for cause, calls in numbers.pop("causes").items()
+        ]
+        fields = [element(field, int(number)) for field, number in numbers.items()]
+        parts.append(block("counts", function_element(name), *fields, *causes))
     return block("functions", *parts)
 
 

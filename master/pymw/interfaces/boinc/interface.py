@@ -488,6 +488,8 @@ class BOINCInterface(Interface):
         self._table.add_cancelled(self._table.submitted().keys() - left)
         self._table.add_cancelled(self._copies.unfinished())
         self._reporter.tell_cancelled()
+        with suppress(PyMWError):  # the project's pages keep these counts
+            self._reporter.tell_progress(self._batch, self._batches)
         needed = {batch_of(name) for name in left}
         for batch in self._batches - needed:
             self._backend.forget(batch)

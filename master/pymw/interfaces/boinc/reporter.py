@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import copy
 import logging
 import time
 from collections.abc import Collection, Sequence
@@ -165,7 +164,7 @@ class Reporter:
     def tell_progress(self, own_batch: str, batches: set[str]) -> None:
         """Tell the project how far the program is: it sees only jobs, and not the calls that wait for one."""
         # The master's threads change the counts meanwhile.
-        counts = {name: copy.copy(each) for name, each in dict(self._interface.function_counts).items()}
+        counts = {name: each.copy() for name, each in dict(self._interface.function_counts).items()}
         is_due = counts != self._told or time.monotonic() >= self._next_heartbeat
         earlier = sorted(batches - {own_batch})
         if counts and is_due and self._backend.note_calls(own_batch, counts, earlier):

@@ -38,6 +38,7 @@ from pymw_server.embedded.records import (
     builds,
     damaged_inputs,
     database,
+    functions,
     hosts,
     problems,
     processor_time,
@@ -234,6 +235,7 @@ class Application:
         while removed := await self._writer.run(gone):
             log.info("removed %d inactive computers and accounts", removed)
         await self._writer.run(partial(processor_time.forget, now=self._clock.now))
+        await self._writer.run(partial(functions.forget, now=self._clock.now))
         await self._writer.run(partial(paces.forget, now=self._clock.now))
 
     async def _remove_left_files(self) -> None:

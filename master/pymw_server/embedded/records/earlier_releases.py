@@ -23,6 +23,20 @@ ADDITIONS = (
     "CREATE TABLE server (release TEXT NOT NULL)",
     # A computer's failed attempts since its last valid result. Unlike `errors`, it blames nobody.
     "ALTER TABLE host ADD COLUMN failures INTEGER NOT NULL DEFAULT 0",
+    # A program's last counts of a function (functions.py). They outlast its jobs.
+    """CREATE TABLE function_report (
+    program TEXT NOT NULL,
+    function TEXT NOT NULL,
+    batch TEXT NOT NULL,
+    created REAL NOT NULL,
+    noted REAL NOT NULL,
+    done INTEGER NOT NULL,
+    failed INTEGER NOT NULL,
+    chunksize INTEGER NOT NULL,
+    sent INTEGER NOT NULL,  -- function_tally.tasks at that time
+    causes TEXT NOT NULL,  -- FunctionCounts.causes as JSON
+    PRIMARY KEY (program, function)
+) WITHOUT ROWID""",
 )
 
 GUARDS = (

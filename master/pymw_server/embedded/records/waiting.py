@@ -168,6 +168,8 @@ def _groups(
     unsent: list[sqlite3.Row] = []
     for program, card in product(names, ("", cards.ANY)):
         unsent += db.execute(_UNSENT, {"card": card, "program": program, "function": summary.function})
+    if not unsent:  # a chunk of a map looks like one call
+        return [(own, summary.waiting)]
     # The calls that are still in a program wait for the same as the jobs that no computer has.
     return [(own, held_calls), (unsent, summary.waiting - held_calls)]
 

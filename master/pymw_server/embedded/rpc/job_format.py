@@ -5,17 +5,19 @@ from __future__ import annotations
 import html
 import re
 from collections.abc import Iterable
-from dataclasses import asdict
 from urllib.parse import unquote
 
 from pymw.boinc.protocol.jobs import HIGHEST_PRIORITY, VERSION, Input, Output, Workunit
 from pymw.boinc.protocol.markup import BadRequest, Fields, elements
 from pymw.boinc.protocol.rpc_format import FILE_MODE
-from pymw.tasks.counts import FunctionCounts
+from pymw.tasks.counts import LONGEST_CAUSE, MOST_CAUSES, FunctionCounts
 from pymw_packager import releases
 
 _ESCAPED_BYTE = re.compile(rb"&#([0-9]{1,3});")
 _FILE_REF = re.compile(r"<file_ref>(.*?)</file_ref>", re.DOTALL)
+
+_MOST_CALLS = 2**53
+_CAUSE = re.compile(r"([0-9]{1,15}) (.+)")
 
 
 def read_job(text: str) -> Workunit:
@@ -79,9 +81,18 @@ def read_counts(text: str) -> dict[str, FunctionCounts]:
     functions = {}
     for _, content in elements(text):
         fields = Fields(content)
-        numbers = {field: fields.integer(field, high=2**53) for field in asdict(FunctionCounts())}
-        is_open = bool(numbers.pop("is_open"))
-        functions[read_function(fields)] = FunctionCounts(**numbers, is_open=is_open)
+        counts = FunctionCounts(
+            submitted=fields.integer("submitted", high=_MOST_CALLS),
+            finished=fields.integer("finished", high=_MOST_CALLS),
+            failed=fields.integer("failed", high=_MOST_CALLS),
+            cancelled=fields.integer("cancelled", high=_MOST_CALLS),
+            is_open=bool(fields.integer("is_open")),
+            chunksize=fields.integer("chunksize", default=1, low=1),
+        )
+        causes = [_CAUSE.fullmatch(cause) for tag, cause in elements(content) if tag == "cause"]
+        for match in filter(None, causes[:MOST_CAUSES]):
+            counts.causes[unquote(match[2])[:LONGEST_CAUSE]] = int(match[1])
+        functions[read_function(fields)] = counts
     return functions
 
 

@@ -233,9 +233,8 @@ class OwnerPages:
         invitation = settings.url + BROWSER_PAGE if takes_browsers else ""
         account = waiting.account(db, settings, now)
         # The timeline begins with the running work, or else with the latest.
-        current = [each for each in account.functions if each.waiting or each.running] or account.functions[
-            :1
-        ]
+        present = [each for each in account.functions if not each.is_over]
+        current = [each for each in present if each.waiting or each.running] or present[:1]
         began = min((each.created for each in current), default=now)
         delay = waiting.of_project(db, settings, now)
         drawing = timeline.read(db, began, waiting.active_since(settings, now), now)
@@ -295,14 +294,21 @@ class OwnerPages:
         return await self._listing(http, "computer.html", find, computer=computer, shares=shares)
 
     async def _batches(self, http: Request) -> Response:
-        progress = dict[str, functions.Progress]()
+        progress, over = dict[str, functions.Progress](), dict[str, float]()
 
         def find(db: sqlite3.Connection, after: str) -> Page:
-            page = listings.batches(db, after)
-            progress.update(functions.progress(db, [row["batch"] for row in page.rows], time.time()))
+            page, now = listings.batches(db, after), time.time()
+            over.update(
+                {
+                    each.program: each.created
+                    for each in functions.summaries(db, math.inf, now)
+                    if each.is_over
+                }
+            )
+            progress.update(functions.progress(db, [*over, *(row["batch"] for row in page.rows)], now))
             return page
 
-        return await self._listing(http, "batches.html", find, progress=progress)
+        return await self._listing(http, "batches.html", find, progress=progress, over=over)
 
     async def _all(self, http: Request) -> Response:
         if self._session(http) is None:

@@ -16,5 +16,6 @@ def as_before_2(folder):
             ALTER TABLE workunit DROP COLUMN release;
             ALTER TABLE host DROP COLUMN failures;
             DROP TABLE function_report;
+            DROP TABLE cancelled_program;
             """
         )

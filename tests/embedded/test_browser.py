@@ -1,5 +1,6 @@
 """The pages in headless Chromium, as people see them."""
 
+import itertools
 import re
 import threading
 from collections.abc import Callable, Iterator
@@ -9,6 +10,7 @@ import httpx
 import pymw
 import pytest
 from pymw.boinc.protocol.exit_statuses import ABORTED_VIA_GUI
+from pymw.boinc.remote import account_key
 from pymw.cli.main import main
 from pymw.tasks.counts import FunctionCounts
 from pymw_server.embedded.http import serve
@@ -256,3 +258,28 @@ def test_all_pages_count_a_map_s_calls_and_errors_also_after_its_program(
         wait_for(lambda: sum(map(lab.project.account().count, ("done", "failed"))) == 200, "the report")
         check()
     check()
+
+
+@pytest.mark.parametrize("by_url", [False, True])
+def test_cancelling_a_batch_stops_its_map_and_tells_the_program(
+    project: Project, http: httpx.Client, browser: Browser, monkeypatch: pytest.MonkeyPatch, by_url: bool
+) -> None:
+    url = f"{http.base_url}/pymw/"
+    monkeypatch.setenv(account_key.VARIABLE, project.owner_key())
+    sign_in(browser, url, project.owner_key())
+    with pymw.Master("boinc", url if by_url else project.folder, environment=False) as master:
+        first = master.submit(abs, 1)  # by URL, this is a batch by itself
+        wait_for(lambda: project.counts().workunits, "the first job")
+        values = master.map(abs, range(500), errors="return", timeout=120)
+        wait_for(lambda: project.account().count("waiting") == 501, "the map")
+        browser.open(f"{url}owner/batches")
+        browser.click("tbody tr:last-child a")
+        browser.sees("Cancel this batch")
+        browser.click("details.danger summary")
+        browser.click("button.bad")
+        errors = [first.exception(120), *values]
+        assert len(errors) == 501 and all("cancelled" in str(error) for error in errors)
+        with pytest.raises(pymw.InterfaceError, match="owner has cancelled this program"):
+            list(master.map(abs, itertools.count(), errors="return", timeout=120))
+        assert project.counts().results_unsent == 0
+    assert project.account().count("failed") >= 501

@@ -17,6 +17,7 @@ from pymw_server.embedded.records import (
     accounts,
     app_versions,
     bans,
+    cancelled_programs,
     functions,
     owners_builds,
     packaging,
@@ -133,6 +134,14 @@ class Administration(Project):
                     batches = printed_names.batches(db, program)
                 except printed_names.UnknownName as error:
                     unknown.append(str(error))
+        if batches:
+            with self._writing() as db:
+                first = min(batches)
+                is_single_submission = (
+                    program in batches and len(cancelled_programs.batches_of(db, first)) > 1
+                )
+                if not is_single_submission:
+                    batches |= cancelled_programs.add(db, first)
         cancelled = self.cancel(names) + sum(self.cancel(batch=batch) for batch in sorted(batches))
         if cancelled:
             with self._writing() as db:

@@ -22,6 +22,7 @@ from pymw.boinc.protocol.abilities import (
     FailedCalls,
     Overview,
     PlatformOffer,
+    Receipt,
     StoredPiece,
 )
 from pymw.boinc.protocol.backend import Backend, FinishedJob, Job
@@ -189,10 +190,12 @@ class EmbeddedBackend(Backend):
     def pieces(self, after: Mapping[str, int]) -> Sequence[StoredPiece]:
         return self._project.pieces(after)
 
-    def note_calls(self, batch: str, functions: Mapping[str, FunctionCounts], earlier: Sequence[str]) -> bool:
+    def note_calls(
+        self, batch: str, functions: Mapping[str, FunctionCounts], earlier: Sequence[str]
+    ) -> Receipt:
         with suppress(ProjectError):  # a page is not worth a program's tasks
             return self._project.note_calls(batch, functions, earlier)
-        return False
+        return Receipt()
 
     def advice(self, batch: str) -> Advice | None:
         with suppress(ProjectError):

@@ -21,7 +21,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, TypeVar
 
 from pymw.boinc import missing_project
-from pymw.boinc.protocol.abilities import Advice, FailedCalls, StoredPiece
+from pymw.boinc.protocol.abilities import Advice, FailedCalls, Receipt, StoredPiece
 from pymw.boinc.protocol.backend import DiskFull
 from pymw.boinc.protocol.endings import Attempt
 from pymw.boinc.protocol.jobs import Input, Output, Workunit
@@ -52,6 +52,7 @@ from pymw_server.embedded.layout import Layout, held, no_room
 from pymw_server.embedded.records import (
     accounts,
     app_versions,
+    cancelled_programs,
     collected,
     database,
     failed_calls,
@@ -496,8 +497,8 @@ class Project:
 
     def note_calls(
         self, batch: str, counts: Mapping[str, FunctionCounts], earlier: Sequence[str] = ()
-    ) -> bool:
-        """Record a program's numbers of tasks by function, for people; return whether its batch exists.
+    ) -> Receipt:
+        """Record a program's numbers of tasks by function, for people.
 
         Args:
             earlier: The batches of the programs whose jobs it has adopted.
@@ -505,7 +506,7 @@ class Project:
         with self._writing() as db:
             functions.note(db, batch, counts, time.time(), earlier)
             programs.renew_lease(db, batch, time.time())
-            return tallies.has_batch(db, batch)
+            return Receipt(tallies.has_batch(db, batch), cancelled_programs.has(db, batch))
 
     def account(self) -> waiting.TaskAccount:
         """Return where the project's tasks are: their numbers by function, and why they wait."""

@@ -26,6 +26,19 @@ _NO_JOB = "pymw_none"  # a name that no program gives to a job
 
 
 @dataclass(frozen=True)
+class Receipt:
+    """A project's answer to a program's counts.
+
+    Attributes:
+        is_shown: whether its pages show them.
+        is_cancelled: whether its owner has cancelled the program.
+    """
+
+    is_shown: bool = False
+    is_cancelled: bool = False
+
+
+@dataclass(frozen=True)
 class Advice:
     """What slows a program.
 
@@ -222,13 +235,15 @@ class RelaysMessages:
         """Return the new messages of a batch's running tasks, with the jobs' names."""
         return ()
 
-    def note_calls(self, batch: str, functions: Mapping[str, FunctionCounts], earlier: Sequence[str]) -> bool:
-        """Let the project's pages show the progress of a batch's program; return False if they don't.
+    def note_calls(
+        self, batch: str, functions: Mapping[str, FunctionCounts], earlier: Sequence[str]
+    ) -> Receipt:
+        """Let the project's pages show the progress of a batch's program.
 
         Args:
             earlier: The batches of the programs whose jobs it has adopted.
         """
-        return False
+        return Receipt()
 
     def advice(self, batch: str) -> Advice | None:
         """Return what slows a program, with the remedy; None if the project knows none."""

@@ -26,7 +26,7 @@ from pymw_packager.warn_once import WarnOnce
 from pymw_worker.system import durable
 
 from pymw.boinc.protocol import job_names, project_facts, project_releases, project_status, rpc_format
-from pymw.boinc.protocol.abilities import Advice, Comparison, FailedCalls, Overview, StoredPiece
+from pymw.boinc.protocol.abilities import Advice, Comparison, FailedCalls, Overview, Receipt, StoredPiece
 from pymw.boinc.protocol.backend import (
     DescribedBackend,
     DiskFull,
@@ -363,11 +363,17 @@ class RemoteBackend(DescribedBackend):
     def pieces(self, after: Mapping[str, int]) -> Sequence[StoredPiece]:
         return self._rpc.pieces(after)
 
-    def note_calls(self, batch: str, functions: Mapping[str, FunctionCounts], earlier: Sequence[str]) -> bool:
+    def note_calls(
+        self, batch: str, functions: Mapping[str, FunctionCounts], earlier: Sequence[str]
+    ) -> Receipt:
         try:
-            return self.is_embedded and self._quick_rpc.note_calls(f"{batch}_1", functions, earlier)
+            return (
+                self._quick_rpc.note_calls(f"{batch}_1", functions, earlier)
+                if self.is_embedded
+                else Receipt()
+            )
         except Unreachable:
-            return False
+            return Receipt()
 
     def advice(self, batch: str) -> Advice | None:
         try:

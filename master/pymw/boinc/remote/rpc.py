@@ -17,7 +17,7 @@ from urllib.parse import urlencode
 from pymw_packager.names import APP
 
 from pymw.boinc.protocol import rpc_format, task_messages
-from pymw.boinc.protocol.abilities import Advice, FailedCalls, StoredPiece
+from pymw.boinc.protocol.abilities import Advice, FailedCalls, Receipt, StoredPiece
 from pymw.boinc.protocol.backend import LimitExceeded, Unreachable
 from pymw.boinc.protocol.jobs import Workunit
 from pymw.boinc.protocol.markup import Fields, block, element, elements
@@ -255,8 +255,10 @@ class Rpc:
         names = element("result_name", result) + element("earlier", agrees_with)
         self._query("end_comparison", names)
 
-    def note_calls(self, batch: str, functions: Mapping[str, FunctionCounts], earlier: Sequence[str]) -> bool:
-        """Tell an embedded project how far a batch's program is; return whether it has the batch."""
+    def note_calls(
+        self, batch: str, functions: Mapping[str, FunctionCounts], earlier: Sequence[str]
+    ) -> Receipt:
+        """Tell an embedded project how far a batch's program is."""
         sums = total(functions.values())
         arguments = (
             element("batch_name", batch),
@@ -265,7 +267,8 @@ class Rpc:
             rpc_format.counts(functions),
             element("earlier_programs", " ".join(earlier)),
         )
-        return Fields(self._call("note_calls", *arguments)).integer("success") == 1
+        fields = Fields(self._call("note_calls", *arguments))
+        return Receipt(fields.integer("success") == 1, fields.integer("cancelled") == 1)
 
     def advice(self, program: str) -> Advice | None:
         """Return what an embedded project advises a program's author, if anything."""

@@ -241,7 +241,8 @@ class BOINCInterface(Interface):
         return Dependence(self._table.count_unconfirmed(), reasons, self._submitter.platforms)
 
     def check(self, task: Task) -> None:
-        """Raise InterfaceError if the task can never get its packages, or the project is too old for it."""
+        """Raise InterfaceError if the task can never get its packages, or the project does not take it."""
+        self._reporter.check_cancelled()
         # An error would end the program, which could then not collect what its run has queued.
         if not self._left_jobs:
             self._jobs.require_releases(task.options)
@@ -590,6 +591,7 @@ class BOINCInterface(Interface):
         self._replacer.stop_cancelled_submits()
         self._replacer.copy_overdue(self.max_copies)
         self._reporter.tell_progress(self._batch, self._batches)
+        self._reporter.check_cancelled()
         self._reporter.advise(self._batch)
         self._reporter.tell_collected()
         return len(names)

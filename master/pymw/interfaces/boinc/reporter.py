@@ -30,6 +30,10 @@ from pymw.tasks.ending import Ending
 _HEARTBEAT_SECONDS = 10.0  # between two signs to an embedded project that the program still runs
 _JOBS_PER_STATUS = 500
 _NO_MESSAGES = TaskMessages()
+_CANCELLED = (
+    "the project's owner has cancelled this program's tasks: to compute more, start it again or create a new "
+    "Master"
+)
 
 log = logging.getLogger("pymw")
 
@@ -62,6 +66,7 @@ class Reporter:
         self._told: dict[str, FunctionCounts] | None = None
         self._next_heartbeat = self._next_advice = 0.0
         self._advice = WarnOnce()
+        self._is_cancelled = False
 
     def note_name(self, name: str, task: Task) -> None:
         """Prepare for the results of a task's job, if a function of the user must compare them."""
@@ -167,8 +172,17 @@ class Reporter:
         counts = {name: each.copy() for name, each in dict(self._interface.function_counts).items()}
         is_due = counts != self._told or time.monotonic() >= self._next_heartbeat
         earlier = sorted(batches - {own_batch})
-        if counts and is_due and self._backend.note_calls(own_batch, counts, earlier):
+        if not (counts and is_due):
+            return
+        receipt = self._backend.note_calls(own_batch, counts, earlier)
+        self._is_cancelled |= receipt.is_cancelled
+        if receipt.is_shown:
             self._told, self._next_heartbeat = counts, time.monotonic() + _HEARTBEAT_SECONDS
+
+    def check_cancelled(self) -> None:
+        """Raise InterfaceError if the project has answered that its owner has cancelled this program."""
+        if self._is_cancelled:
+            raise InterfaceError(_CANCELLED)
 
     def tell_agreements(self, batches: Collection[str]) -> None:
         """Ask the user's functions which results agree, and tell the project."""

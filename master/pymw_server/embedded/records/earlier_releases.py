@@ -37,6 +37,8 @@ ADDITIONS = (
     causes TEXT NOT NULL,  -- FunctionCounts.causes as JSON
     PRIMARY KEY (program, function)
 ) WITHOUT ROWID""",
+    # The latest programs that the owner has cancelled (cancelled_programs.py).
+    "CREATE TABLE cancelled_program (id INTEGER PRIMARY KEY, name TEXT NOT NULL UNIQUE)",
 )
 
 GUARDS = (

@@ -9,11 +9,12 @@ from collections.abc import Iterable, Sequence
 
 from pymw.boinc.protocol import jobs
 from pymw.boinc.protocol.backend import NotStaged
+from pymw.boinc.protocol.job_names import batch_of
 from pymw.boinc.protocol.jobs import Workunit
 from pymw.boinc.protocol.statuses import ErrorMask, State
 from pymw.errors import ProjectConflict
 
-from pymw_server.embedded.records import input_files, programs
+from pymw_server.embedded.records import cancelled_programs, input_files, programs
 from pymw_server.embedded.scheduling import homogeneous, splitting
 from pymw_server.embedded.validation import transitions
 
@@ -41,7 +42,11 @@ def submit(db: sqlite3.Connection, workunits: Iterable[Workunit], now: float) ->
     Raises ProjectError if an input was not staged, ProjectConflict if a name is another workunit's.
     """
     staged = set[str]()
-    return sum(_submit(db, workunit, staged, now) for workunit in workunits)
+    new = [workunit.name for workunit in workunits if _submit(db, workunit, staged, now)]
+    cancelled = {program for program in set(map(batch_of, new)) if cancelled_programs.has(db, program)}
+    if cancelled:
+        cancel(db, [name for name in new if batch_of(name) in cancelled])
+    return len(new)
 
 
 def _submit(db: sqlite3.Connection, workunit: Workunit, staged: set[str], now: float) -> int:

@@ -16,7 +16,15 @@ from pymw.errors import ProjectError
 from pymw_packager import releases
 from pymw_packager.names import APP
 
-from pymw_server.embedded.records import earlier_releases, functions, programs, removal, submission, tallies
+from pymw_server.embedded.records import (
+    cancelled_programs,
+    earlier_releases,
+    functions,
+    programs,
+    removal,
+    submission,
+    tallies,
+)
 from pymw_server.embedded.records.removal import Leftovers
 from pymw_server.embedded.rpc import batches, job_format
 from pymw_server.embedded.rpc.batches import BatchState
@@ -139,7 +147,8 @@ def _note_calls(fields: Fields, db: sqlite3.Connection, now: float) -> tuple[str
         db, batch.removesuffix("_1"), counts, now, fields.text("earlier_programs", _LONGEST_LIST).split()
     )
     programs.renew_lease(db, batch.removesuffix("_1"), now)
-    return element("success", int(exists)), Leftovers()
+    is_cancelled = cancelled_programs.has(db, batch.removesuffix("_1"))
+    return element("success", int(exists)) + element("cancelled", int(is_cancelled)), Leftovers()
 
 
 class _Abortion:

@@ -30,7 +30,15 @@ from pymw_server.embedded.http import request_limits
 from pymw_server.embedded.http.request_limits import Rate
 from pymw_server.embedded.http.writer import Writer
 from pymw_server.embedded.layout import Layout
-from pymw_server.embedded.records import bans, functions, problems, submission, time_shares, waiting
+from pymw_server.embedded.records import (
+    bans,
+    cancelled_programs,
+    functions,
+    problems,
+    submission,
+    time_shares,
+    waiting,
+)
 from pymw_server.embedded.records.problems import Cause
 from pymw_server.embedded.settings import Settings
 from pymw_server.embedded.web import browser, figures, listings, metrics, plots, timeline
@@ -401,14 +409,21 @@ class OwnerPages:
         return self._render.redirect(f"owner/computer/{computer}")
 
     async def _cancel_batch(self, form: dict[str, str]) -> Response:
-        batch, last, cancelled = form.get("batch", ""), 0, 0
-        # Some at a time, so that clients are answered in between.
-        while (step := await self._writer.run(partial(submission.cancel_some, batch=batch, after=last)))[0]:
-            last, cancelled = step[0], cancelled + step[1]
+        batch, cancelled = form.get("batch", ""), 0
+        batches = await self._writer.run(partial(cancelled_programs.add, batch=batch))
+        for each in sorted(batches):
+            cancelled += await self._cancel_jobs(each)
         if cancelled:
-            await self._writer.run(partial(functions.expire, batches=[batch]))
+            await self._writer.run(partial(functions.expire, batches=batches))
         log.info("the owner cancelled the batch %r: %s", batch, counted(cancelled, "workunit"))
         return self._render.redirect(f"owner/all?{urlencode({'batch': batch})}")
+
+    async def _cancel_jobs(self, batch: str) -> int:
+        """Cancel a batch's jobs, some at a time, so that clients are answered in between; return how many."""
+        last = cancelled = 0
+        while (step := await self._writer.run(partial(submission.cancel_some, batch=batch, after=last)))[0]:
+            last, cancelled = step[0], cancelled + step[1]
+        return cancelled
 
     def _page(self, template: str, session: Session, status: int = 200, **content: Any) -> Response:
         return self._render.page(template, status, form_token=session.form_token, now=time.time(), **content)

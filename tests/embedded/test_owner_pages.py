@@ -18,7 +18,7 @@ from pymw_worker.boinc.exit_codes import CHILD_FAILED, INIT_FAILURE, WITH_ROOM
 
 from tests.embedded import filled
 from tests.embedded.computers import Bench
-from tests.embedded.server_core import KEY
+from tests.embedded.server_core import KEY, WORKER
 from tests.embedded.site import OWNER, PRIVATE, Site, read
 
 pytestmark = pytest.mark.slow
@@ -129,6 +129,7 @@ def bench(project: Project) -> Iterator[Bench]:
         db.execute("INSERT INTO authenticator VALUES (?, 1)", (hashlib.sha256(KEY.encode()).digest(),))
         db.execute("INSERT INTO app_version VALUES (1, 'p', 100, '7.20.0', 0)")
         db.execute("INSERT INTO app_file VALUES (1, 0, 'main', 1, '', 'sig')")
+        db.execute("INSERT INTO app_file VALUES (1, 1, ?, 1, '', 'sig')", (WORKER,))
         yield Bench(db)
 
 

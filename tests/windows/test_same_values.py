@@ -170,7 +170,7 @@ def test_paths_files_and_the_functions_of_os_are_as_in_the_program(
     Path("journal.log").write_bytes(b"first\n")
     assert (value, files) == (examine(*arguments), written())
     assert type(root) is PureWindowsPath
-    assert local_time == datetime.datetime(2001, 9, 9, 1, 46, 40), "UTC"
+    assert local_time == datetime.datetime.fromtimestamp(1e9), "the program has another zone"
 
 
 FRENCH = """

@@ -15,5 +15,5 @@ def simulate(steps):
 
 if __name__ == "__main__":
     steps = places.size(100)
-    with places.master() as master:
+    with places.master(outputs=False) as master:
         assert master.submit(simulate, steps).result() == steps

@@ -177,7 +177,7 @@ class DoubtError(TaskError, RuntimeError):
     or written to a copy of shared memory. The option doubts="warn" makes this a warning.
 
     Attributes:
-        value: What the call has returned; None if it has raised an exception, which is then the cause.
+        value: What the call has returned; None if it has stopped at a withheld variable or file.
     """
 
     def __init__(self, message: str, value: object = None) -> None:

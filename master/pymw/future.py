@@ -116,6 +116,7 @@ class Future(concurrent.futures.Future[T]):
 
     # Whether volunteers may run it under any Python, although its program has not asked for that.
     _has_unchosen_python = False
+    _is_script = False  # whether it runs a script of the original PyMW, which is like a command
 
     def __init__(
         self, work: UserFunction, bundle: CodeBundle | None, call: Any, options: Options, owner: Owner

@@ -71,7 +71,7 @@ ORDINARY = Path(__file__).parents[2] / "benchmarks" / "ordinary"
 WITH_CHECKS = """
 def _options():
     options = {"interface": "boinc", "project": sys.argv[2], "spot_check": True}
-    if sys.argv[0].endswith(("reading_files.py", "writing_files.py")):  # they are written for own cores
+    if sys.argv[0].endswith(("reading_files.py", "writing_files.py", "run_with_files.py")):  # for own cores
         options["files"] = True
     return options
 """

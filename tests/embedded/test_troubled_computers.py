@@ -134,7 +134,7 @@ def test_a_task_that_fills_the_disk_or_crashes_fails_soon_and_alone(lab: Lab) ->
     small_disk = "mkdir -p slots; mount -t tmpfs -o size=500m none slots"
     with lab.explaining(), pymw.Master(BOINCInterface(lab.project.folder), portable=True) as master:
         lab.add_client(2, prefix=with_mounts(small_disk))
-        limited = master.options(disk=50e6)
+        limited = master.options(disk=50e6, outputs=False)
         neighbour = limited.submit(write_files, "modest")
         wait_for(neighbour.running, "the neighbour to start", SECONDS, master.why)
         with pytest.raises(pymw.TaskError, match="wrote more than its limit of 50 MB"):

@@ -45,7 +45,7 @@ def holders(client: Volunteer) -> dict[int, str]:
 def test_tasks_run_on_the_cards_that_the_client_assigns_and_free_them(lab: Lab) -> None:
     """One story, because each computer would spend most of the time on unpacking the packages."""
     plain = lab.add_client()
-    with pymw.Master("boinc", project=lab.project.folder, gpu="opencl") as master:
+    with pymw.Master("boinc", project=lab.project.folder, gpu="opencl", outputs=False) as master:
         holding = [master.submit(opencl_squares, 100, wait=True) for _ in NAMES]
         wait_for(lambda: lab.project.counts().results_unsent == 2, "the jobs", SOON, lab.tell)
         # It has asked for work since then, and has got only the task for processors.

@@ -57,7 +57,7 @@ def test_a_task_gives_way_at_the_limit_of_the_service(machine: Machine, lab: Lab
     reached(**machine.columns(), tried="under `MemoryMax=`, a task gives way, but not for a large file")
     machine.run(f"{LIMIT}400M")
     with pymw.Master("boinc", project=lab.project.folder, portable=True) as master:
-        assert master.submit(tasks.read_large_file, 100, 600).result(SECONDS) == 700
+        assert master.options(outputs=False).submit(tasks.read_large_file, 100, 600).result(SECONDS) == 700
         assert not has_failed_attempt(lab)
         error = master.submit(tasks.take_noise, 3000).exception(SECONDS)
         assert isinstance(error, pymw.OutOfMemory) and "signal 9" in str(error)

@@ -98,7 +98,7 @@ def test_a_call_that_is_always_killed_fails_alone(pentium: Machine, lab: Lab, re
 def test_another_programs_leak_kills_only_that_program(pentium: Machine, lab: Lab, reached: Reached) -> None:
     reached(**pentium.columns(), tried="another program uses up the memory beside a small task")
     with pymw.Master("boinc", project=lab.project.folder, portable=True) as master:
-        future = master.submit(tasks.wait_for_file, "enough")
+        future = master.options(outputs=False).submit(tasks.wait_for_file, "enough")
         pentium.wait_until(f"[ -e {DATA}/slots/**/waits ]")
         pentium.run("! systemd-run --wait --unit leak tail /dev/zero")
         assert kernels_victims(pentium) == ["tail"]

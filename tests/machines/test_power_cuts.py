@@ -81,7 +81,7 @@ def test_ten_power_cuts(python: str, projects: Projects, tmp_path: Path, reached
             cuts = Cuts(machine, line, chance)
             cuts.prepare(stages[0])
             data = chance.randbytes(NBYTES)
-            future = master.submit(tasks.write_steps, data, STEPS)
+            future = master.options(outputs=False).submit(tasks.write_steps, data, STEPS)
             for stage, next_stage in zip(stages, [*stages[1:], ""], strict=True):
                 cuts.await_moment(stage)
                 machine.cut_power()

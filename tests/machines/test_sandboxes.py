@@ -43,7 +43,7 @@ def try_sandbox(machine: Machine, lab: Lab, user: str, folder: str) -> None:
     path = f"{folder}/letter.txt"
     machine.run(f"echo private >{path} && chown {user}: {path}")
     stated_gap = ["chmod", "utime"] if machine.system == systems.WITHOUT_NAMESPACES else []
-    with pymw.Master("boinc", project=lab.project.folder, portable=True) as master:
+    with pymw.Master("boinc", project=lab.project.folder, portable=True, outputs=False) as master:
         keeping = master.options(keep_process=True)
         # The client starts the first task, and later ones are guests of its stay.
         for submitter in (master, master, keeping):

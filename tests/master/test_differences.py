@@ -46,7 +46,7 @@ def laptop(root, monkeypatch, caplog):
 
 @pytest.fixture(scope="module")
 def generic():
-    with pymw.Master("generic", max_workers=1, files=["tables/a.csv"]) as master:
+    with pymw.Master("generic", max_workers=1, files=["tables/a.csv"], doubts="warn") as master:
         yield master
 
 

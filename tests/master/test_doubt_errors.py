@@ -120,6 +120,28 @@ def test_a_run_raises_again_without_computing_unless_it_is_told_to_warn(tmp_path
         assert again.submit_failed() == []
 
 
+@pytest.mark.slow
+def test_left_files_raise_until_the_option_outputs_says_what_they_are(tmp_path, monkeypatch, caplog):
+    monkeypatch.chdir(tmp_path)
+    call = script("def call(): return open('result.txt', 'w').write('123')")
+    with pymw.Master("generic", max_workers=1, run="./run") as master:
+        error = master.submit(call).exception(SOON)
+    assert are_errors([error], "wrote result.txt") == [True]
+    assert error.value == 3
+    with pymw.Master("generic", max_workers=1, run="./run", outputs=False) as master:
+        assert master.submit(call).result(SOON) == 3
+    assert [(task.state, task.attempts) for task in pymw.load_run("./run")] == [("finished", 1)]
+    assert "result.txt" not in caplog.text
+    with pymw.Master("generic", max_workers=1, outputs="*.csv") as master:
+        assert master.submit(call).result(SOON) == 3
+
+
+def test_scratch_files_change_neither_keys_nor_groups():
+    scratch, default = pymw.Options(outputs=False).changed(retries=0), pymw.Options()
+    assert (scratch.value_key, scratch.job_key, scratch.may_share_task) == ((), default.job_key, True)
+    assert pymw.Options.from_kept(scratch.to_keep()).outputs is scratch.outputs is not default.outputs
+
+
 def test_the_option_has_two_values():
     with pytest.raises(ValueError, match='"raise" or "warn"'):
         pymw.Options(doubts="ignore")

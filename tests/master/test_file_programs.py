@@ -97,7 +97,7 @@ def kept(tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def master(kept):
-    with pymw.Master("generic", max_workers=1, files=True, files_to=kept) as master:
+    with pymw.Master("generic", max_workers=1, files=True, doubts="warn", files_to=kept) as master:
         yield master
 
 

@@ -17,7 +17,9 @@ SOON = 120
 
 @pytest.fixture(scope="module")
 def master(tmp_path_factory):
-    with pymw.Master("generic", max_workers=1, files=True, files_to=tmp_path_factory.mktemp("to")) as master:
+    with pymw.Master(
+        "generic", max_workers=1, files=True, doubts="warn", files_to=tmp_path_factory.mktemp("to")
+    ) as master:
         yield master
 
 

@@ -16,7 +16,9 @@ pytestmark = pytest.mark.slow
 
 @pytest.fixture(scope="module", params=["multicore", "generic"])
 def shared_master(request, tmp_path_factory):
-    with pymw.Master(request.param, max_workers=1, files_to=tmp_path_factory.mktemp("files")) as master:
+    with pymw.Master(
+        request.param, max_workers=1, doubts="warn", files_to=tmp_path_factory.mktemp("files")
+    ) as master:
         yield master
 
 

@@ -65,7 +65,7 @@ with pymw.Master(sys.argv[1], max_workers=1) as master:
     config.API_KEY = "made-" + "up-key"
     with warnings.catch_warnings(record=True) as caught:
         warnings.simplefilter("always")
-        key = master.submit(secret).result(60)
+        key = master.options(doubts="warn").submit(secret).result(60)
     said = ["config.API_KEY looks like a secret" in str(warning.message) for warning in caught]
     assert (key, said) == ((config.API_KEY, []) if is_local else ("refused", [True]))
 assert "model" not in sys.modules

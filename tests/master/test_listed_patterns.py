@@ -75,7 +75,7 @@ def test_two_stars_enter_no_link_and_no_environment(monkeypatch):
 @pytest.mark.parametrize("interface", ["generic", *more("multicore")])
 def test_tasks_get_the_files_that_match_when_they_are_submitted(interface):
     listing = task_of(LIST)
-    with pymw.Master(interface, max_workers=1, files=["*.csv"]) as master:
+    with pymw.Master(interface, max_workers=1, files=["*.csv"], doubts="warn") as master:
         assert master.submit(listing).result(SOON) == ["a.csv", "b.csv"]
         Path("new.csv").touch()
         assert master.submit(listing).result(SOON) == ["a.csv", "b.csv", "new.csv"]
@@ -98,7 +98,7 @@ def test_the_current_directory_is_sent_with_its_modules_and_without_its_secrets(
     Path(package, "__init__.py").write_text("RATE = 3")
     Path(package, "rates.csv").write_text("3")
     monkeypatch.syspath_prepend(Path.cwd())
-    with pymw.Master("generic", max_workers=1, files=["."]) as master:
+    with pymw.Master("generic", max_workers=1, files=["."], doubts="warn") as master:
         names = master.submit(task_of(f"import {package}\n{LIST}")).result(SOON)
     assert names == ["a.csv", "b.csv", "c[1].txt", "data/d.csv", "data/deep/e.csv", f"{package}/rates.csv"]
     assert "config.txt" in caplog.text

@@ -30,7 +30,7 @@ FILES = "a.txt a.json b.txt run_1.dat run_2.dat tables/x.csv tables/y.txt tables
 
 @pytest.fixture(scope="module")
 def generic():
-    with pymw.Master("generic", max_workers=1, files=True) as master:
+    with pymw.Master("generic", max_workers=1, files=True, doubts="warn") as master:
         yield master
 
 

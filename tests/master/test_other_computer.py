@@ -249,8 +249,28 @@ class TestOnVolunteers:
         Path("a.csv").write_text("1")
         program = """
             import glob
-            with pymw.Master("boinc", project=sys.argv[1], run="./saved") as master:
+            with pymw.Master("boinc", project=sys.argv[1], run="./saved", doubts="warn") as master:
                 assert not any(master.map(lambda _: glob.glob("*.csv"), range(40)))
         """
         assert run(program, served.home.folder).stderr.count("looked in vain for a.csv") == 1
         assert [doubt["count"] for doubt in run_status.status(Path("saved"))["doubts"]] == [40]
+
+    def test_each_call_raises_that_needs_what_volunteers_lack(self, served):
+        Path("a.csv").write_text("1")
+        program = """
+            import argparse, glob
+            os.environ["SIM_STEPS"] = "500"
+            def parse(_):
+                return argparse.ArgumentParser().parse_known_args()[1]
+            def honest(_):
+                return bool(sys.argv[0]), os.environ.get("SIM_UNSET"), "HOME" in os.environ
+            with pymw.Master("boinc", project=sys.argv[1]) as master:
+                calls = {"sys.argv": parse, "a.csv": lambda _: glob.glob("*.csv")}
+                calls["SIM_STEPS"] = lambda _: os.getenv("SIM_" + "steps".upper(), 10)
+                maps = {word: master.map(call, range(9), errors="return") for word, call in calls.items()}
+                assert list(master.map(honest, [1])) == [(True, None, True)]
+                for word, errors in maps.items():
+                    errors = list(errors)
+                    assert all(type(each) is pymw.DoubtError and word in str(each) for each in errors), errors
+        """
+        run(program, served.home.folder)

@@ -25,7 +25,9 @@ FILES = "data/a.txt data/b.txt results/old.txt private.txt src/tables/t.txt src/
 
 @pytest.fixture(scope="module")
 def master(tmp_path_factory):
-    with pymw.Master("generic", max_workers=1, files_to=tmp_path_factory.mktemp("to")) as master:
+    with pymw.Master(
+        "generic", max_workers=1, files_to=tmp_path_factory.mktemp("to"), doubts="warn"
+    ) as master:
         yield master
 
 

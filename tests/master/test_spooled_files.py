@@ -124,7 +124,7 @@ def test_a_full_disk_is_named(monkeypatch):
 @pytest.mark.parametrize("interface", ["generic", "multicore"])
 def test_each_task_gets_its_own_copy_of_the_files_as_they_were_at_submit(interface):
     futures = []
-    with pymw.Master(interface, max_workers=1, files=["photos/"]) as master:
+    with pymw.Master(interface, max_workers=1, files=["photos/"], outputs=False) as master:
         for text, seconds in [("one", 1000), ("two", 2000)]:
             Path("photos/a.txt").write_text(text)
             os.utime("photos/a.txt", (seconds, seconds))
@@ -148,7 +148,7 @@ def test_many_files_are_never_in_the_programs_memory_together(interface, naming,
         return sorted(map(str, Path("photos").iterdir())) if naming == "files in the call" else "photos/"
 
     files = ["photos/"] if naming == "listed" else True
-    with pymw.Master(interface, max_workers=1, files=files) as master:
+    with pymw.Master(interface, max_workers=1, files=files, outputs=False) as master:
         Path("photos/0.jpg").write_bytes(b"1")
         assert master.submit(bytes_in, argument()).result(120) == 1  # the imports take memory, too
         write_photos()
@@ -168,7 +168,7 @@ def task():
 @pytest.mark.skipif(sys.platform != "linux", reason="reads /proc")
 def test_a_model_is_in_the_memory_of_neither_the_program_nor_its_processes():
     size = PHOTO * PHOTOS
-    with pymw.Master("multicore", max_workers=1, files=["photos/"]) as master:
+    with pymw.Master("multicore", max_workers=1, files=["photos/"], outputs=False) as master:
         Path("photos/model").write_bytes(b"1")
         before = master.submit(peak_memory).result(120)
         Path("photos/model").write_bytes(random.Random(1).randbytes(size))

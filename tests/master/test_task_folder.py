@@ -153,9 +153,9 @@ def test_a_stranger_can_write_only_what_outputs_names(home):
 
 
 def test_a_run_repeats_a_task_whose_files_it_asks_for_only_now_and_remembers_who_wrote_them(caplog):
-    with pymw.Master("generic", run="r") as master, caplog.at_level(logging.WARNING, "pymw"):
-        master.submit(write, "out_1.txt", "1").result(60)
-    assert "outputs=['*.txt'], in_place=True" in caplog.text
+    with pymw.Master("generic", run="r") as master:
+        error = master.submit(write, "out_1.txt", "1").exception(60)
+    assert "outputs=['*.txt'], in_place=True" in str(error)
     for _ in range(2):
         with pymw.Master("generic", run="r", outputs=["*.txt"], in_place=True) as master:
             master.submit(write, "out_1.txt", "1").result(60)
@@ -172,7 +172,7 @@ def test_the_hint_has_the_whole_line(generic, caplog):
     assert hint_of(generic.submit(pymw.command("cat b/x.txt.missing {}/x.txt"), "b")).endswith("files=['b/']")
     assert hint_of(generic.submit(read, "data/missing.csv")) == ""
     with caplog.at_level(logging.WARNING, "pymw"):
-        future = generic.submit(count, "data")
+        future = generic.options(doubts="warn").submit(count, "data")
         assert (future.result(60), future.stderr) == (0, "")
     assert caplog.text.count("send it with files=True") == 1
 

@@ -156,8 +156,12 @@ def test_a_task_that_looks_for_an_unnamed_file_fails_and_names_the_option(lab):
     values = [lab.look(*call) for call in calls]
     with pymw.Master("generic", max_workers=1) as master:
         assert master.submit(lab.ordinary).result(SOON) == lab.ordinary()
-        *errors, last = master.starmap(lab.look, [*calls, ("exists", "absent")], chunksize=9, errors="return")
+        *errors, last = master.starmap(
+            lab.look, [*calls[:-1], ("exists", "absent")], chunksize=9, errors="return"
+        )
         assert last is False
+        errors.append(master.submit(lab.look, "caught", "patients.json").exception(SOON))
+        assert {type(error) for error in errors} == {pymw.DoubtError}
         assert ["modules=['data_lab']" in str(error) for error in errors] == [True] * len(calls)
         for options in ({"modules": ["data_lab"]}, {"files": ["data_lab/patients.json"]}):
             assert master.options(**options).starmap(lab.look, calls, chunksize=len(calls)) == values

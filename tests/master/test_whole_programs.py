@@ -1,4 +1,4 @@
-"""A task returns the program's value, or PyMW says that it may not."""
+"""A task returns the program's value, or raises, or PyMW says that it may not be that value."""
 
 import random
 import re
@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.master import lost_state, travelling_things, whole_programs
+from tests.master import doubtful_programs, lost_state, travelling_things, whole_programs
 from tests.master.programs import RULE_PROGRAMS, copy_rule_program, write
 from tests.support import warm_python
 from tests.support.soak import rounds
@@ -17,6 +17,7 @@ pytestmark = pytest.mark.moderate
 
 CASES = {"multicore": 40, "Executor": 10, "joblib": 10, "loky": 10, "generic": 3}
 THINGS = {"multicore": 40, "generic": 6}  # cases in one program
+DOUBTS = {"multicore": "{}", "generic": "{'keep_process': True}"}  # with their options
 
 
 def run(folder: Path, *words: str) -> subprocess.CompletedProcess[str]:
@@ -38,6 +39,17 @@ def test_tasks_of_random_programs_return_what_direct_calls_do(
     done = run(tmp_path, interface)
     warnings = [line for line in done.stderr.splitlines() if interface != "generic" or "sys.argv" not in line]
     assert (done.stdout, warnings) == ("end\n", [])
+
+
+@pytest.mark.slow
+@pytest.mark.soak
+@pytest.mark.parametrize("seed", range(rounds(1, 10)))
+@pytest.mark.parametrize("interface", DOUBTS)
+def test_a_doubtful_call_has_the_value_and_the_effects_of_a_loop_or_raises(
+    tmp_path: Path, interface: str, seed: int
+) -> None:
+    doubtful_programs.write(tmp_path, seed, 20)
+    assert run(tmp_path, interface, DOUBTS[interface]).stdout == "end\n"
 
 
 @pytest.mark.slow

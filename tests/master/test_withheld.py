@@ -172,7 +172,7 @@ def attempt(way):
         return str(error)
 
 names = "ROWS CHANGED FILLED notes is_empty first MISSING".split()
-with pymw.Master(sys.argv[1], max_workers=1) as master:
+with pymw.Master(sys.argv[1], max_workers=1, doubts="warn") as master:
     values = master.submit(attempts, names).result() + master.submit(unreached, names[4:6]).result()
     if sys.argv[1] == "generic":
         assert all("modules=['lab." in str(value) for value in values), values
@@ -340,7 +340,7 @@ def attempt(way):
 def read():
     ways = lambda: keys.HOME_KEY, lambda: keys.PAD_TOKEN, lambda: keys.SHARED_KEY, lambda: keys.TOKENS
     return list(map(attempt, ways))
-with pymw.Master("generic", max_workers=1) as master:
+with pymw.Master("generic", max_workers=1, doubts="warn") as master:
     values = master.submit(read).result()
     assert values == [True, True, keys.SHARED_KEY, keys.TOKENS], values
 with pymw.Master(1) as master:

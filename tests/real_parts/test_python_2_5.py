@@ -152,7 +152,7 @@ def test_files_with_any_letters(
 @pytest.mark.parametrize("ending", ["stop", "kill"])
 def test_a_task_continues_from_its_checkpoint(computer: Computer, reached: Reached, ending: str) -> None:
     note(reached, computer, f"checkpoint, {ending} of the client")
-    future = computer.master.submit(old_tasks.litter, ODD_NAMES, 200)
+    future = computer.master.options(outputs=False).submit(old_tasks.litter, ODD_NAMES, 200)
     computer.wait_for_checkpoint()
     getattr(computer.client, ending)()
     computer.client.start()
@@ -167,7 +167,7 @@ def test_suspension_and_abort(computer: Computer, reached: Reached, in_memory: b
     note(reached, computer, f"suspended and {'left in' if in_memory else 'removed from'} memory; aborted")
     computer.leave_tasks_in_memory(in_memory)
     state = "SUSPENDED" if in_memory else "UNINITIALIZED"
-    future = computer.master.submit(old_tasks.litter, ODD_NAMES, 3000)
+    future = computer.master.options(outputs=False).submit(old_tasks.litter, ODD_NAMES, 3000)
     try:
         computer.wait_for_checkpoint()
         (progress,) = computer.client.folder.glob("slots/*/pymw_progress")

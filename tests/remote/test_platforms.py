@@ -270,7 +270,7 @@ def fails_because_it_overflows() -> str:
 
 
 def test_an_overflow_behind_another_exception_is_repeated(unlike: Site) -> None:
-    with pymw.Master("boinc", project=unlike.project.folder) as master:
+    with pymw.Master("boinc", project=unlike.project.folder, outputs=False) as master:
         future = first_on_32_bits(unlike, lambda: master.submit(fails_because_it_overflows))
         assert future.result(SOON) == WIDE
 

@@ -112,7 +112,7 @@ def test_a_later_job_shows_its_own_progress_and_reports(master, tmp_path):
 
 
 def test_a_process_is_paused_with_its_children_and_ends_with_its_worker():
-    with pymw.Master(combining(), keep_process=True) as master:
+    with pymw.Master(combining(), keep_process=True, outputs=False) as master:
         pid, children = master.submit(act, "start_helpers").result(SOON)
         tree = [pid, *children]
         master.options(fresh=True).submit(other).result(SOON)
@@ -190,7 +190,7 @@ def test_a_later_job_gets_its_own_input_file_where_an_earlier_one_has_changed_it
 ):
     monkeypatch.chdir(tmp_path)
     Path("input.txt").write_text("original")
-    with pymw.Master(combining(), keep_process=True, files=True) as master:
+    with pymw.Master(combining(), keep_process=True, files=True, doubts="warn") as master:
         first, second = (
             master.submit(kept_tasks.read_and_change, "input.txt").result(SOON) for _ in range(2)
         )

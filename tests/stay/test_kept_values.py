@@ -88,7 +88,7 @@ def compare(function):
 
 interface = pymw.GenericInterface(1)
 interface.job_seconds = 0.001
-with warnings.catch_warnings(record=True) as caught, pymw.Master(interface) as kept:
+with warnings.catch_warnings(record=True) as caught, pymw.Master(interface, doubts="warn") as kept:
     warnings.simplefilter("always")
     new, weights = kept.options(fresh=True), [1]
 """

@@ -6,6 +6,8 @@ Exception
             Unreadable  the system does not let us read it, so it may be intact
     ImportError
         ModuleMissing   the task uses a module that this computer lacks
+    RuntimeError
+        Withheld        the task looks for a variable or a file that its program has not sent
     Unloadable          the function cannot be loaded on this computer
         Untrusted       the job is not signed by a trusted key
         NoCard          the task's graphics card is missing, or its driver fails
@@ -64,6 +66,10 @@ class NoCard(Unloadable):
 
 class ModuleMissing(ImportError):
     """The task uses a module that cannot be imported on this computer."""
+
+
+class Withheld(RuntimeError):
+    """The task looks for a variable or a file that its program has not sent. It becomes a DoubtError."""
 
 
 class Unreturnable(Exception):

@@ -50,6 +50,7 @@ from pymw.dispatching.width import Width
 from pymw.errors import DoubtError, InterfaceError, PyMWError, UntrustedResult
 from pymw.files.returning import file_report
 from pymw.files.returning.differences import Differences, Workers
+from pymw.files.returning.file_report import FileReport
 from pymw.files.returning.output_files import FOLDER, OutputFiles
 from pymw.files.returning.shared_files import SharedFiles
 from pymw.files.task_folder import TaskFolders
@@ -59,9 +60,10 @@ from pymw.programs.command import Command
 from pymw.results.origins import Readers
 from pymw.system import doubts, interrupts, program_end
 from pymw.system.unread import UnreadFailures
-from pymw.tasks import ending
+from pymw.tasks import ending, wrong_values
 from pymw.tasks.ending import Ending
 from pymw.tasks.findings import Findings
+from pymw.tasks.reasons import Reason
 
 if TYPE_CHECKING:
     from pymw.dispatching.narrow_computers import ExcludedPlatforms, NarrowIntegers, Repetitions
@@ -140,7 +142,9 @@ class Dispatcher(Owner):
         self._readers = Readers(interface)
         self._files = files or OutputFiles(Path(FOLDER))
         self._folders = TaskFolders(interface.has_runtimes, interface.on_volunteers)
-        workers = Workers(interface.in_place or interface.in_process, interface.on_volunteers)
+        workers = Workers(
+            interface.in_place or interface.in_process, interface.on_volunteers, interface.has_runtimes
+        )
         self._differences = Differences(workers, self._files.in_place.has_written)
         self._shared_files = SharedFiles()
         self.findings = TaskFindings()
@@ -491,6 +495,7 @@ class Dispatcher(Owner):
         if self.printed and not self.shows_output and not isinstance(task.work.function, Command):
             self.printed.show(task.work.name, end)
         lacking = self._differences.lacking(task, report) if has_report else []
+        needed = self._differences.needed(task, report) if has_report else []
         if has_report:
             self._shared_files.before_outputs(task, report)
         if task.options.outputs:
@@ -498,15 +503,31 @@ class Dispatcher(Owner):
         if has_report:
             self._shared_files.after_outputs(task, end, report)
         value, error = results.value_of(end, self.reader(end))
+        of_files = (
+            self._reasons_of_files(task, end, findings, report, needed) if has_report or findings else []
+        )
         if has_report or error is not None:
-            self._differences.tell(task, end, error, report, lacking)
+            raises = error is None and task.options.doubts == wrong_values.RAISE
+            raised = {reason.cause for reason in of_files if raises}
+            self._differences.tell(task, end, error, report, lacking, raised)
         # The value of a task with several calls may hold their exceptions.
         if task.bundle and task.bundle.failure_note and (error is None or end.status == ending.EXCEPTION):
             end.advice = f"{end.advice}\n{task.bundle.failure_note}".strip()
         end.advise(error)
-        if findings is not None:
-            error = self._proven.error_of(task, end, findings, value, error)
+        if of_files or (findings is not None and findings.proven):
+            error = self._proven.error_of(task, end, findings or Findings(), of_files, value, error)
         return value, error, end
+
+    def _reasons_of_files(
+        self, task: Task, end: Ending, findings: Findings | None, report: FileReport, needed: list[Path]
+    ) -> list[Reason]:
+        """Return why a task's files fail it, or those of the calls that share its job."""
+        reasons = self._differences.reasons(task, end, report, needed) if report else []
+        if findings is None:
+            return reasons
+        causes = {reason.cause for reason in reasons}
+        findings.of_files = reasons + [reason for reason in findings.of_files if reason.cause not in causes]
+        return findings.of_files
 
     def settle(self, settled: list[Settled]) -> None:
         """Settle the futures of tasks that have ended."""
@@ -515,7 +536,9 @@ class Dispatcher(Owner):
         raised: BaseException | None = None
         if self.spot_checks:
             self.spot_checks.offer(settled)
-        self.checkpoints.remove([task for task, _, error, _ in settled if is_computed(error)])
+        self.checkpoints.remove(
+            [task for task, _, error, end in settled if wrong_values.has_value(error, end)]
+        )
         for task, value, error, end in settled:
             work = task.work  # an Executor's task drops it when it has ended
             # Before the program gets the value, because a map's reader empties that of a chunk.
@@ -783,11 +806,6 @@ class Dispatcher(Owner):
             if not self._interface.time_out(task, end):
                 self._interface.cancel(task)
                 self.ended([(task, end)])
-
-
-def is_computed(error: BaseException | None) -> bool:
-    """Return whether a task with this error, or with none, has returned a value."""
-    return error is None or (type(error) is DoubtError and error.__cause__ is None)
 
 
 def _caused(message: str, cause: BaseException) -> InterfaceError:

@@ -2,19 +2,23 @@
 
 from __future__ import annotations
 
+import os
+import sys
 from typing import Any
 
 from pymw_worker.task_process import call_checks
+from pymw_worker.task_process.findings import MISSING_ARGV, MISSING_VARIABLE
 
 from pymw.dispatching import task_findings
 from pymw.dispatching.copied_generators import CopiedGenerators
 from pymw.dispatching.task_findings import TaskFindings
+from pymw.files.returning.implied_outputs import has_chosen_outputs
 from pymw.interfaces.base import Interface, Task
-from pymw.system import doubts
+from pymw.programs.settings.packing import SET_BY_WORKER
 from pymw.tasks import log_facts, wrong_values
 from pymw.tasks.ending import Ending
 from pymw.tasks.findings import Findings, shown_name
-from pymw.tasks.wrong_values import Cause, Reason
+from pymw.tasks.reasons import Cause, Reason
 
 
 class ProvenDoubts:
@@ -26,27 +30,42 @@ class ProvenDoubts:
         self._generators = generators
 
     def error_of(
-        self, task: Task, end: Ending, findings: Findings, value: Any, error: BaseException | None
+        self,
+        task: Task,
+        end: Ending,
+        findings: Findings,
+        of_files: list[Reason],
+        value: Any,
+        error: BaseException | None,
     ) -> BaseException | None:
-        """Return the error of a task that has just ended with a value or an error. Warn of what is none."""
+        """Return the error of a task that has just ended with a value or an error. Warn of what is none.
+
+        `of_files` has the reasons in its report about files, whose warnings are not given here.
+        """
         if task.done():
             return error
-        reasons = []
+        reasons = list(of_files)
         for finding, name in findings.proven:
+            if not self._differs(task, finding, name):
+                continue
             reason = task_findings.reason_for(task.work.name, finding, name)
             is_wrong = error is None and self._makes_wrong(task, end, finding, name)
             if is_wrong:
                 reasons.append(reason)
             if not is_wrong or task.options.doubts == wrong_values.WARN:
                 self._warnings.warn(reason.message, task.work.function)
-        if not reasons:
+        if error is not None or not reasons:
             return error
         reasons = wrong_values.note(end, reasons)
-        if task.options.doubts == wrong_values.WARN:
-            return error
-        for reason in reasons:  # for a later start with doubts="warn"
-            doubts.collect(reason.message)
-        return wrong_values.error_for(reasons, value, error)
+        return None if task.options.doubts == wrong_values.WARN else wrong_values.error_for(reasons, value)
+
+    def _differs(self, task: Task, finding: str, name: str) -> bool:
+        """Return False if the program lacks what a task has missed, or if PyMW has not withheld it."""
+        if finding == MISSING_VARIABLE:  # on a shared disk, other_environment.py compares them
+            return name in os.environ and not (SET_BY_WORKER.fullmatch(name) or task.options.shared_disk)
+        if finding == MISSING_ARGV:
+            return len(sys.argv) > 1 and self._interface.on_volunteers and not task.options.shared_disk
+        return True
 
     def _makes_wrong(self, task: Task, end: Ending, finding: str, name: str) -> bool:
         if finding not in (call_checks.COPIED_GENERATOR, call_checks.USED_GENERATOR):
@@ -68,11 +87,16 @@ class ProvenDoubts:
         if log_facts.WRONG not in end.facts:
             return []
         reasons = wrong_values.reasons_of(end)
-        options = task.options
-        sees_program = self._interface.in_process or (
-            self._interface.in_place and not options.needs_own_folder
-        )
-        is_of_distance = all(reason.cause in (Cause.LOOKUP, Cause.LEFT_FILES) for reason in reasons)
-        if reasons and is_of_distance and sees_program and options.doubts == wrong_values.RAISE:
-            return None
-        return reasons
+        if has_chosen_outputs(task):
+            reasons = [reason for reason in reasons if reason.cause is not Cause.LEFT_FILES]
+        would_raise = bool(reasons) and task.options.doubts == wrong_values.RAISE
+        is_cured = would_raise and all(self._is_cured(task, end, reason.cause) for reason in reasons)
+        return None if is_cured else reasons
+
+    def _is_cured(self, task: Task, end: Ending, cause: Cause) -> bool:
+        """Return whether the program has followed a cure that has left the task's key as it was."""
+        interface, options = self._interface, task.options
+        sees_program = interface.in_process or (interface.in_place and not options.needs_own_folder)
+        if cause is Cause.LEFT_FILES:  # as by files=True
+            return sees_program or (bool(options.outputs) and log_facts.OUTPUT_FILES not in end.facts)
+        return cause is Cause.LOOKUP and sees_program

@@ -16,7 +16,7 @@ from pymw.dispatching.pool_findings import PoolFindings
 from pymw.programs.bundles import partials
 from pymw.system import doubts
 from pymw.tasks.findings import shown_name
-from pymw.tasks.wrong_values import Cause, Reason
+from pymw.tasks.reasons import Cause, Reason
 
 _MAX_WARNINGS = 100  # of one master: a volunteer can write any number of reports
 _REPORT = re.compile(rf"{re.escape(call_checks.REPORT)}(?P<finding>[a-z-]{{1,30}}) (?P<name>.*)\n")
@@ -33,6 +33,18 @@ _OF_PROVEN = {
     call_checks.SHARED_ARRAY: (
         "{function} has written to an array in shared memory or in a mapped file, through {name}. The task "
         "has only a copy of it, so the program does not see the change: return the values instead"
+    ),
+    findings.MISSING_VARIABLE: (
+        "{function} has read the environment variable {name}, which volunteers do not get: read it in the "
+        "program, and pass on its value"
+    ),
+    findings.MISSING_ARGV: (
+        "{function} has read sys.argv, which volunteers do not get: read it in the program, and pass on its "
+        "values"
+    ),
+    findings.WITHHELD_VARIABLE: (
+        "{function} has read {name}, which was not sent because the task's code does not name it, and has "
+        "caught the error: name it there, or send all variables of its module with modules="
     ),
 }
 _CAUSES = {
@@ -78,7 +90,7 @@ _MESSAGES = {
 
 
 def reason_for(function_name: str, finding: str, name: str) -> Reason:
-    """Return the reason for one of the findings in call_checks.PROVEN."""
+    """Return the reason for one of the findings that may fail a call."""
     message = _OF_PROVEN[finding].format(function=function_name, name=shown_name(name))
     return Reason(_CAUSES.get(finding, Cause.LOOKUP), message)
 

@@ -53,11 +53,12 @@ _MAX_FOLDERS = 10_000
 _MAX_CACHED_BUNDLES = 1000
 _MAX_SEARCHED_BYTES = 1 << 20  # of a function or module; larger ones hold data
 # Code with these names may miss a file without raising an exception, or find one that volunteers lack,
-# or learn the path of the task's folder.
+# or learn the path of the task's folder, or leave a file there.
 _LOOKS_FOR_FILES = re.compile(
     rb"glob(?!al)|listdir|scandir|iterdir|walk|exists|is_?file|is_?dir|FileNotFoundError"
     rb"|\bopen\b|read_text|read_bytes|expanduser|\bhome\b|\b(access|l?stat|getsize|get[amc]time)\b"
     rb"|\b(get_data|resources|pkg_resources)\b"
+    rb"|write_text|write_bytes|\b(touch|shutil|basicConfig|\w*FileHandler)\b"
     rb"|abspath|realpath|cwd|\b(absolute|resolve|__file__|mkdtemp|mkstemp|subprocess|popen)\b"
 )
 # These open files with Python's functions, so tasks that use no other libraries keep the program's paths.
@@ -92,6 +93,7 @@ class ImpliedOutputs(NamedTuple):
         room: The bytes that they may have together.
         listed: The patterns that the user has added, as in `outputs=[True, "*.pkl"]`.
         elsewhere: The paths outside of the program's folder that the code writes. They serve only for advice.
+        are_others_scratch: Whether the user has said `outputs=False`.
     """
 
     patterns: tuple[str, ...] = ()
@@ -100,6 +102,7 @@ class ImpliedOutputs(NamedTuple):
     room: int = 0
     listed: tuple[str, ...] = ()
     elsewhere: tuple[str, ...] = ()
+    are_others_scratch: bool = False
 
 
 class _Layout(NamedTuple):

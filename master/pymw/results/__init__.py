@@ -12,8 +12,9 @@ from functools import cached_property
 from typing import Any
 
 from pymw_worker import text
+from pymw_worker.errors import Withheld
 from pymw_worker.formats import details, outcome
-from pymw_worker.pickling import raised
+from pymw_worker.pickling import raised, values
 
 from pymw import errors
 from pymw.results import missing_names
@@ -25,6 +26,7 @@ Reader = Callable[[bytes], Any]
 # For exceptions whose classes this program does not have.
 raised.substitute = errors.TaskError  # type: ignore[assignment]
 _cause, _context = (BaseException.__dict__[name] for name in ("__cause__", "__context__"))
+_WITHHELD = values.class_name(Withheld)
 _PYTHON_2 = b"\x80\x02"  # protocol 2, its newest: one type for text and bytes
 _MPMATH = "mpmath.ctx_mp_python"
 _SEARCHED_BYTES = 1 << 20  # a longer pickle is searched for that name only if the program has the module
@@ -196,6 +198,8 @@ def failure(end: Ending) -> errors.TaskError:
 
 def _raised(end: Ending, read: Reader) -> BaseException:
     """Return the exception that the function raised, or a TaskError if it cannot be read."""
+    if end.type == _WITHHELD:
+        return with_traceback(errors.DoubtError(end.message), end.traceback)
     error: Any = None
     if end.data is not None:
         error, refused = _read(read, end.data)

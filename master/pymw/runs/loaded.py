@@ -202,8 +202,8 @@ class Run(Sequence[KeptTask]):
         if isinstance(error, UntrustedResult) and error.asked:
             reason = str(error).removesuffix(TRUSTED_ADVICE)
             error = UntrustedResult(f"{reason}; {_TRUSTED}", error.asked, error.data)
-        elif (reasons := wrong_values.reasons_of(end)) and self._has_failed(number):
-            return None, wrong_values.error_for(reasons, value, error)
+        elif error is None and (reasons := wrong_values.reasons_of(end)) and self._has_failed(number):
+            return None, wrong_values.error_for(reasons, value)
         if error is None:
             self._doubts.show(end)
         return value, error

@@ -15,7 +15,6 @@ from pymw_worker import outputs, text
 
 from pymw.dispatching.dispatcher import Settled
 from pymw.dispatching.marks import Identity
-from pymw.errors import DoubtError
 from pymw.files.file_names import path_of
 from pymw.runs import run_folder, store
 from pymw.runs.run_folder import error_context
@@ -168,8 +167,6 @@ def ending_row(record: TaskRecord, settled: Settled) -> store.Row:
     _, _, error, end = settled
     kind = "" if error is None else end.type or type(error).__name__
     message = "" if error is None else end.message or text.message_of(error)
-    if type(error) is DoubtError:  # and not what the call itself has raised
-        kind, message = DoubtError.__name__, str(error)
     return (
         record.number,
         end.status,

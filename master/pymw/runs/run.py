@@ -29,7 +29,7 @@ from pymw_packager.warn_once import WarnOnce
 
 from pymw import results, terminal
 from pymw.dispatching import call_counts
-from pymw.dispatching.dispatcher import Dispatcher, Match, Settled, is_computed
+from pymw.dispatching.dispatcher import Dispatcher, Match, Settled
 from pymw.dispatching.marks import Marks
 from pymw.errors import TRUSTED_ADVICE, ArgumentError, PyMWError, RunError, UntrustedResult, ValueLost
 from pymw.files import parcels
@@ -381,14 +381,11 @@ class RunDispatcher(Dispatcher):
         if task.options.in_place:
             self._files.in_place.remember(task, end)
         raises = bool(reasons) and task.options.doubts == wrong_values.RAISE
-        if end.status != ending.EXCEPTION:
-            end.status = ending.VALUE
-        elif not raises:
-            return False
+        end.status = ending.VALUE
         value, error = results.value_of(end, self.reader(end))
         is_refused = isinstance(error, UntrustedResult) and error.asked
-        if raises and not is_refused and (error is None or end.status == ending.EXCEPTION):
-            error = wrong_values.error_for(reasons, value, error)
+        if raises and error is None:
+            error = wrong_values.error_for(reasons, value)
         elif error is not None and not is_refused:
             log.warning("a saved value of %s cannot be used, running it again: %s", task.work.name, error)
             return False
@@ -396,7 +393,8 @@ class RunDispatcher(Dispatcher):
             error = _with_origin(error, self._store.shown_folder)
         end.is_saved = True
         if not raises:
-            self._saved_doubts.repeat(task, end)
+            unwarned = reasons if stored.state == store.FAILED else []
+            self._saved_doubts.repeat(task, end, [reason.message for reason in unwarned])
         task.worker, task.started, task.attempts = stored.worker, end.started, stored.attempts
         has_other_state = error is None if stored.state == store.FAILED else raises
         with interrupts.delayed:
@@ -648,10 +646,11 @@ class RunDispatcher(Dispatcher):
             settled = [ended for ended in settled if not _has_failed_here(ended)]
         for task, _, error, end in settled:
             end.started = end.started or task.started
-            if is_computed(error) and self._has_nested_pickles(task):
+            has_value = wrong_values.has_value(error, end)
+            if has_value and self._has_nested_pickles(task):
                 end.data = None  # its value is pickled again, in a form that pymw.load_run accepts
             record.note_files(end, self._store.folder)
-            if is_computed(error):
+            if has_value:
                 self._note_changed_input(task, end)
             self._saved_doubts.save(task, end)
         settled = [_keepable(ended) for ended in settled]
@@ -715,7 +714,7 @@ def _failed(task: Task, reason: RunError) -> Settled:
 def _keepable(settled: Settled) -> Settled:
     """Return an ended task with its value pickled, or with an error if that cannot be saved."""
     task, value, error, end = settled
-    if is_computed(error) and end.data is None:  # the interface ran it in this process
+    if wrong_values.has_value(error, end) and end.data is None:  # the interface ran it in this process
         try:
             end.data = returned.dumps(value)
         except Exception as cause:

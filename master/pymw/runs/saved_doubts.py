@@ -9,7 +9,7 @@ from __future__ import annotations
 import json
 import sqlite3
 from collections import defaultdict
-from collections.abc import Container
+from collections.abc import Container, Sequence
 from typing import TYPE_CHECKING, Any
 
 from pymw import terminal
@@ -41,8 +41,14 @@ class SavedDoubts:
         if messages:
             end.facts = {**end.facts, log_facts.DOUBTS: "\n".join(dict.fromkeys(messages))}
 
-    def repeat(self, task: Task, end: Ending) -> None:
-        """Show the doubts about a saved value, except those that this program has raised itself."""
+    def repeat(self, task: Task, end: Ending, proven: Sequence[str] = ()) -> None:
+        """Show the doubts about a saved value, except those that this program has raised itself.
+
+        If the value was saved with a DoubtError, its `proven` doubts have had no warning yet.
+        """
+        if proven:
+            messages = [*end.facts.get(log_facts.DOUBTS, "").splitlines(), *proven]
+            end.facts = {**end.facts, log_facts.DOUBTS: "\n".join(dict.fromkeys(messages))}
         if log_facts.DOUBTS in end.facts:
             self.show(end, self._raised_for(task))
 

@@ -12,12 +12,15 @@ from collections.abc import Iterable
 from contextlib import suppress
 
 from pymw_worker.files import file_watch
-from pymw_worker.task_process import call_checks
+from pymw_worker.task_process import call_checks, findings
+
+from pymw.tasks.reasons import Reason
 
 _BEGINNINGS = (call_checks.REPORT, file_watch.LINE, file_watch.MISSED, file_watch.MISMATCH.rstrip())
 _LINE = re.compile(rf"(?:{'|'.join(map(re.escape, _BEGINNINGS))}).*\n?")
-_PROVEN = re.compile(rf"{re.escape(call_checks.REPORT)}({'|'.join(call_checks.PROVEN)}) (.*?)\r?\n")
-_MOST_PROVEN = 20
+_KINDS_OF_PROVEN = "|".join((*call_checks.PROVEN, *findings.PROVEN))
+_PROVEN = re.compile(rf"{re.escape(call_checks.REPORT)}({_KINDS_OF_PROVEN}) (.*?)\r?\n")
+_MOST_PROVEN = 200
 _MOST_LINES = 50_000  # after which a job's later logs add none: a volunteer can send any number
 # A name in a finding can only be that of a variable, or a few words.
 _NAME = re.compile(r"[\w.<>]{1,100}|an argument|the function")
@@ -38,12 +41,14 @@ class Findings:
         modules: Those that the calls may have imported by name, as in the fact of that name.
         proven: The finding and the name of those that fail a call. Each call that ends from now on gets them:
             the calls of a job share their checks.
+        of_files: The same for the reasons in the report about its files, which only one call reads.
     """
 
     def __init__(self, lines: Iterable[str] = ()) -> None:
         self.lines: dict[str, None] = {}
         self.modules = ""
         self.proven: list[tuple[str, str]] = []
+        self.of_files: list[Reason] = []
         self._untaken = deque[str]()
         self.add(lines)
 

@@ -41,6 +41,16 @@ _NAMED_PART = re.compile(r"[^*?[/]+(/|\Z)|[^/]*\.\w+\Z")  # a folder without wil
 _WASI_MEMORY = (4 << 30) - (64 << 10)  # bytes that a task can have in the wasi runtime
 
 
+class _Scratch(tuple[()]):
+    """The option `outputs=False`. It equals the default, so that it changes neither keys nor groups."""
+
+    def __reduce__(self) -> str:
+        return "SCRATCH"
+
+
+SCRATCH = _Scratch()
+
+
 def _python(name: str, value: Any) -> str:
     if not isinstance(value, str):
         raise TypeError(f'{name} is {value!r}: it must be a string such as "3.11" or "2.7-3.12"')
@@ -88,6 +98,8 @@ def _files(name: str, value: Any) -> tuple[tuple[str, str] | Literal[True], ...]
 
 def _outputs(name: str, value: Any) -> tuple[str | Literal[True], ...]:
     """Return patterns with / between their parts, after True if they add to the outputs of `files=True`."""
+    if value is False or value is SCRATCH:
+        return SCRATCH
     items = _several(name, value, 'names in the task\'s directory, such as "*.csv"', str, PathLike, bool)
     patterns = tuple(_output_pattern(name, item) for item in items if not isinstance(item, bool))
     return (True, *patterns) if patterns and any(item is True for item in items) else patterns
@@ -245,7 +257,8 @@ class Options:
             files that it names (docs/scientists/files.md).
         outputs: Patterns for the files that come back from the task's directory (Future.files), such as
             "*.csv", "plots/" or "**/*.log". With True in the list, they come back in place, and besides those
-            that `files=True` brings back.
+            that `files=True` brings back. All other files are scratch then, as with False. Without this
+            option, a call that leaves files raises DoubtError.
         in_place: Put the output files into the program's current directory, at the paths that the task wrote.
         fresh: Run the task in a new process.
         keep_process: For boinc and generic, whether a process may run further jobs of the same function, so
@@ -514,6 +527,8 @@ class Options:
         values = {name: value for name, value in self._given.items() if not DECLARATIONS[name].is_in_bundle}
         if self.sends_named_files:  # the run's bundle lacks them
             values["files"] = True
+        if self.outputs is SCRATCH:
+            values["outputs"] = False
         if self.agreement is not None:
             values["agreement"] = agreement.to_text(self.agreement) or agreement.kind_of(self.agreement)
         return {
@@ -553,7 +568,7 @@ class TaskOptions(TypedDict, total=False):
     modules: ModuleLike | Iterable[ModuleLike]
     dep_funcs: Callable[..., Any] | Iterable[Callable[..., Any]]
     files: bool | str | PathLike[str] | Files
-    outputs: str | PathLike[str] | Iterable[str | PathLike[str] | bool]
+    outputs: Literal[False] | str | PathLike[str] | Iterable[str | PathLike[str] | bool]
     fresh: bool
     live_output: bool
     network: bool

@@ -10,32 +10,16 @@ The reasons are a fact of the task's log, so a run saves them with the value, wh
 from __future__ import annotations
 
 from collections.abc import Iterable
-from enum import Enum
-from typing import Any, NamedTuple
+from typing import Any
 
 from pymw import terminal
 from pymw.errors import DoubtError
-from pymw.tasks import log_facts
+from pymw.tasks import ending, log_facts
 from pymw.tasks.ending import Ending
+from pymw.tasks.reasons import Cause, Reason
 
 RAISE, WARN = "raise", "warn"  # the values of the option `doubts`
 _MAX_REASONS = 5  # of one task: a volunteer can give any number
-
-
-class Cause(Enum):
-    """What a call has done. Runs save these strings."""
-
-    LOOKUP = "lookup"  # it has looked for something that the program has, and that was not sent
-    LEFT_FILES = "left-files"
-    GENERATOR = "generator"
-    SHARED_ARRAY = "shared-array"
-
-
-class Reason(NamedTuple):
-    """Why a call differs from the program's own. The message names the thing and the cure."""
-
-    cause: Cause
-    message: str
 
 
 def note(end: Ending, reasons: Iterable[Reason]) -> list[Reason]:
@@ -53,8 +37,11 @@ def reasons_of(end: Ending) -> list[Reason]:
     return [Reason(causes[word], message) for word, _, message in lines if word in causes]
 
 
-def error_for(reasons: Iterable[Reason], value: Any, raised: BaseException | None = None) -> DoubtError:
-    """Return the exception for a call that has returned a value, or else has raised another exception."""
-    error = DoubtError(". ".join(reason.message for reason in reasons), value)
-    error.__cause__ = raised
-    return error
+def error_for(reasons: Iterable[Reason], value: Any) -> DoubtError:
+    """Return the exception for a call that has returned this value."""
+    return DoubtError(". ".join(reason.message for reason in reasons), value)
+
+
+def has_value(error: BaseException | None, end: Ending) -> bool:
+    """Return whether a task that has ended with this error, or with none, has returned a value."""
+    return error is None or (type(error) is DoubtError and end.status == ending.VALUE)

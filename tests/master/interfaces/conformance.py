@@ -246,7 +246,7 @@ class Transport(HardEnds, LongTasks, Files, EachOption):
     @shows("files")
     def test_data_files_are_in_the_current_folder(self, master: pymw.Master, tmp_path: Path) -> None:
         (tmp_path / "table.txt").write_text("7")
-        with_file = master.options(files={"data/table.txt": tmp_path / "table.txt"})
+        with_file = master.options(files={"data/table.txt": tmp_path / "table.txt"}, outputs=False)
         futures = [with_file.submit(read_and_spoil, "data/table.txt") for _ in range(6)]
         assert [future.result(SOON) for future in futures] == ["7"] * 6
         assert master.submit(Path("data").exists).result(SOON) is False

@@ -86,7 +86,7 @@ class Files:
     @pytest.mark.sample
     @shows("outputs")
     def test_files_come_back_that_the_program_has_asked_for(self, master, tmp_path):
-        asking = master.options(outputs=["*.csv", "plots/"])
+        asking = master.options(outputs=["*.csv", "plots/"], doubts="warn")  # it lists its own directory
         futures = [asking.submit(leave_files, seed, seed == 2) for seed in range(3)]
         assert [future.result(SOON) for future in futures[:2]] == [[], []]
         assert isinstance(futures[2].exception(SOON), ValueError)
@@ -128,7 +128,7 @@ class Files:
         try:
             with caplog.at_level(logging.WARNING, "pymw"):
                 for _ in range(2):
-                    assert master.submit(leave_unsaid, name).exception(SOON) is None
+                    assert master.options(doubts="warn").submit(leave_unsaid, name).exception(SOON) is None
         finally:
             Path(name).unlink(missing_ok=True)  # where tasks run in the program's folder
         said = [record.getMessage() for record in caplog.records if name in record.getMessage()]

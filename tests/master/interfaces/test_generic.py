@@ -81,7 +81,7 @@ def test_a_module_that_the_worker_lacks_is_named(find_python: Callable[[str], Pa
 
 
 def test_a_module_that_is_sent_by_value_is_not_reported_as_lacking() -> None:
-    with pymw.Master(GenericInterface(1)) as master:
+    with pymw.Master(GenericInterface(1), doubts="warn") as master:
         future = master.submit(where)
         future.result(SOON)
     assert "lacks" not in future.log
@@ -103,7 +103,7 @@ def test_a_chunk_whose_function_cannot_be_loaded_is_not_repeated_call_by_call() 
 
 
 def test_each_task_gets_an_empty_folder() -> None:
-    with pymw.Master(GenericInterface(1)) as master:
+    with pymw.Master(GenericInterface(1), doubts="warn") as master:
         (worker, folder, found), (same_worker, _, _) = (master.submit(where).result(SOON) for _ in range(2))
     assert found == ["pymw_main.py"] and worker == same_worker
     assert not Path(folder).exists()

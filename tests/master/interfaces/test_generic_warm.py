@@ -39,7 +39,7 @@ def probe():
 
 def test_numpy_is_imported_once_and_no_task_finds_anything_of_another(probe, monkeypatch):
     monkeypatch.setenv("OPENBLAS_NUM_THREADS", "2")  # its import starts a thread
-    with pymw.Master("generic") as master:
+    with pymw.Master("generic", doubts="warn") as master:
         loaded, found, drawn = zip(*[master.submit(probe).result(SOON) for _ in range(6)], strict=True)
     assert loaded == (False, False, True, True, True, True)
     assert set(found) == {(False, 1, False, None, 300**3)}
@@ -47,7 +47,7 @@ def test_numpy_is_imported_once_and_no_task_finds_anything_of_another(probe, mon
 
 
 def test_a_fork_may_crash_or_prepare_the_import_too_late(probe):
-    with pymw.Master("generic") as master:
+    with pymw.Master("generic", doubts="warn") as master:
         assert [master.submit(probe).result(SOON)[0] for _ in range(3)] == [False, False, True]
         with pytest.raises(pymw.WorkerDied, match="exit status 3"):
             master.submit(probe, status=3).result(SOON)
@@ -58,5 +58,5 @@ def test_a_fork_may_crash_or_prepare_the_import_too_late(probe):
 
 
 def test_a_call_with_effects_is_no_fork_because_that_may_run_twice(probe):
-    with pymw.Master("generic", network=True) as master:
+    with pymw.Master("generic", network=True, doubts="warn") as master:
         assert not any(master.submit(probe).result(SOON)[0] for _ in range(3))

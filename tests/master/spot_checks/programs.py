@@ -29,7 +29,7 @@ def repeat_only_twice():  # twenty starts of Python take long, and one test has 
     from pymw.spot_checks import verdicts
     verdicts._MOST_REPETITIONS = 2
 
-checked = functools.partial(pymw.Master, "generic", max_workers=1, spot_check=True)
+checked = functools.partial(pymw.Master, "generic", max_workers=1, doubts="warn", spot_check=True)
 options = dict(interface="generic", spot_check=True)
 """
 AGREED = "Spot checks: 1 value agreed (1 from generic), 0 differed"

@@ -45,7 +45,7 @@ def choose(browser: Browser, name: str, value: float) -> None:
 
 
 def master_of(lab: Lab) -> pymw.Master:
-    return pymw.Master("boinc", project=lab.project.folder, runtime="wasi")
+    return pymw.Master("boinc", project=lab.project.folder, runtime="wasi", outputs=False)
 
 
 def telling(lab: Lab, *browsers: Any) -> Callable[[], str]:

@@ -227,7 +227,7 @@ def test_a_guest_agrees_with_a_page_that_cannot_stay_and_survives_a_closed_page(
     twice.set_boinc_args(target_nresults=2, min_quorum=2, max_total_results=2)
     with helping(lab, browser, {}) as page, master_of(lab) as master:
         master.submit(noise, 1).result(SECONDS)
-        with pymw.Master(twice, runtime="wasi") as checking:
+        with pymw.Master(twice, runtime="wasi", outputs=False) as checking:
             checked = checking.submit(everywhere.look, 1000)
             wait_for(lambda: browser.text("#done") == "2", "the first of two results", SECONDS, browser.text)
             endless = master.submit(spin)

@@ -83,7 +83,7 @@ def test_browsers_and_a_boinc_client_agree_byte_for_byte(lab: Lab, browser: Brow
     interface = BOINCInterface(lab.project.folder)
     interface.set_boinc_args(target_nresults=3, min_quorum=3, max_total_results=3)
     client = lab.add_client()
-    with firefox() as other, pymw.Master(interface, runtime="wasi") as master:
+    with firefox() as other, pymw.Master(interface, runtime="wasi", outputs=False) as master:
         browser.errors()
         for each in (browser, other):
             join(each, lab)
@@ -384,7 +384,7 @@ def test_numpy_computes_the_same_bits_in_all_browsers(packages: Packages, tmp_pa
     ):
         interface = BOINCInterface(lab.project.folder)
         interface.set_boinc_args(target_nresults=2, min_quorum=2)
-        with pymw.Master(interface, runtime="wasi") as master:
+        with pymw.Master(interface, runtime="wasi", outputs=False) as master:
             future = master.submit(solve, 100)
             for each in (one, other):
                 join(each, lab)

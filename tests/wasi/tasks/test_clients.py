@@ -49,7 +49,7 @@ def test_a_task_continues_after_its_client_quits_and_its_worker_is_killed(
     steps, total = value_in(ended.outputs["pymw_result"])
     said = log.read(str(ended.outputs["pymw_log"]))
     assert int(said.facts["restarts"]) >= 2
-    with pymw.Master("generic", runtime="wasi") as master:
+    with pymw.Master("generic", runtime="wasi", outputs=False) as master:
         expected = master.submit(programs.walk_until_told, steps)
         assert (steps, total) == expected.result(240)
         assert said.stdout.decode() == expected.stdout

@@ -37,12 +37,12 @@ def versions_in(folder: Path) -> list[str]:
 def test_a_killed_client_s_task_keeps_its_app_version_and_continues(
     boinc_client: None, packages: Packages, tmp_path: Path
 ) -> None:
-    with pymw.Master("generic", runtime="wasi") as here:
+    with pymw.Master("generic", runtime="wasi", outputs=False) as here:
         expected = here.submit(programs.walk, STEPS)
         with (
             opened(tmp_path, packages, version=packages.get(LINUX, "none", runtime="wasi")) as lab,
             lab.explaining(),
-            pymw.Master(BOINCInterface(lab.project.folder), runtime="wasi") as master,
+            pymw.Master(BOINCInterface(lab.project.folder), runtime="wasi", outputs=False) as master,
         ):
             task = master.submit(programs.walk, STEPS)
             client = lab.add_client()

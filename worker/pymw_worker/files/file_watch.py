@@ -19,7 +19,7 @@ import stat
 import sys
 
 from pymw_worker import names, text
-from pymw_worker.files import withheld
+from pymw_worker.files import evidence, withheld
 
 MISSED = "pymw: not in the task's folder: "  # begins a line with a path that the task has not found
 MISMATCH = "pymw: the value has a path of this computer\n"  # a whole line
@@ -100,6 +100,11 @@ def tell(lines):
         pass
 
 
+def tell_refused(kind, name):
+    """Report that a call has caught the exception for a file in a list of withheld.py, given its kind."""
+    tell(_lines([(kind, 0, name)]))
+
+
 def fits(name, pattern):
     """Return whether a whole path matches a pattern, in which ** stands for any number of folders."""
     parts = name.split("/")
@@ -151,6 +156,7 @@ class Watch(object):
         ours: The folders of the worker, of Python and of the BOINC client.
 
     Attributes:
+        evidence: Has what may fail the task.
         is_ending: Whether the call has returned. Exit handlers run then, and cannot remove an output.
     """
 
@@ -161,6 +167,7 @@ class Watch(object):
         self.is_ending = False
         self._listdir, self._lstat = os.listdir, os.lstat
         self._withheld = withheld.Lists(folder)
+        self.evidence = evidence.Evidence(lambda name: _state(self._lstat, self._place(name)))
         self._has_searched = False  # whether `glob` was called: not every way to search is replaced
         self._before = {}
         self._asked = {}  # whether the task has found a name in its folder
@@ -172,6 +179,7 @@ class Watch(object):
     def begin(self):
         """Note the state of the folder, when the call has all its inputs."""
         self._before = self._states()
+        self.evidence.begin()
 
     def use(self, function, path, mode, error):
         """Note a call of one of Python's functions.
@@ -198,6 +206,38 @@ class Watch(object):
         is_missed = is_new if use == UPDATED else error == errno.ENOENT
         if use in (_READ, _ASK, _LIST, UPDATED) and (is_missed or use == _LIST or is_absolute(name)):
             self._check_withheld(use, name)
+        self._note_evidence(use, function, name, error is None, is_new)
+
+    def _note_evidence(self, use, function, name, is_found, is_new):
+        """Note a use that may fail the task."""
+        is_inside = not (name.startswith(("~/", "../")) or is_absolute(name))
+        if is_inside and is_found and use in (ANEW, APPENDED, UPDATED):
+            is_late_import = self.evidence.has_begun and _is_from_import()
+            self.evidence.note_written(name, is_late_import or _asker()[0].split(".")[0] == "logging")
+        elif is_found and use == _READ and is_absolute(name):  # it has waited for this file
+            self.evidence.note_found(name)
+        # These create a file that is missing, and then read it.
+        has_begun_anew = is_found and (function == "connect" or name in self._incomplete)
+        if (has_begun_anew or (not is_found and use in (_READ, _ASK, _LIST, UPDATED))) and is_new:
+            if name not in self._removed and self._counts(name, use in (_ASK, _LIST)):
+                self.evidence.note_missed(name, use not in (_ASK, _LIST))
+        elif use == _LIST and is_inside and not (self._has_searched and _is_from_glob()):
+            self._note_search(posixpath.normpath(escaped(name) + "/*"))
+
+    def _note_search(self, pattern):
+        if self._counts(pattern, True) and _asker()[0] not in ("shutil", "pkgutil"):
+            self.evidence.note_pattern(pattern)
+
+    def _counts(self, name, is_only_test):
+        """Return whether a call depends on the present lookup, as far as the worker can tell."""
+        if not self.evidence.has_begun or self.is_ending or _NOT_DATA.search(name):
+            return False
+        is_of_program = not (name.startswith("~/") or is_absolute(name)) or below(name, self._homes)
+        if (below(name, OF_SYSTEM) and not is_of_program) or _is_from_import() or _is_from(_MAKING_FOLDERS):
+            return False
+        if not self._is_from_program():
+            return bool(is_of_program) and not evidence.is_cache(below(name, self._homes) or name)
+        return not (is_only_test and evidence.is_about_to_remove(_frame_of_asker()))
 
     def _check_withheld(self, use, name):
         """Raise RuntimeError if the task has looked for a file that its program has kept back."""
@@ -279,6 +319,7 @@ class Watch(object):
         if name and not name.startswith("~/") and not is_absolute(name):
             _add(self._patterns, name)
             self._withheld.check_pattern(name, withheld.KINDS)
+            self._note_search(name)
         elif name and below(name, self._homes):
             self._withheld.check_pattern(below(name, self._homes), [withheld.GUESSES])
 
@@ -424,9 +465,42 @@ class Watch(object):
             more: Further entries: kind, number and path.
         """
         entries = [(kind, number, name) for name, (kind, number) in sorted(changes.items())]
-        entries += self._listings(aliases) + self._uses_outside() + sorted(self._permissions) + more
+        entries += (
+            self._listings(aliases, self._patterns, LISTED)
+            + self._uses_outside()
+            + sorted(self._permissions)
+            + more
+        )
         entries += self._readings(changes)
-        tell(_lines(entries) + self._lines_of_missed())
+        incidental = [(evidence.INCIDENTAL, 0, name) for name in self.evidence.incidental()]
+        # These come first, because a long report is cut off.
+        tell(_lines(self._lookups(aliases) + incidental) + _lines(entries) + self._lines_of_missed())
+
+    def report_call(self, aliases):
+        """Tell the master what may fail the call that has just returned, in a job that continues."""
+        left = [(evidence.LEFT, 0, name) for name in self.evidence.take_left(self._changed_files)]
+        entries = self._lookups(aliases) + left
+        if entries:
+            tell(_lines(entries))
+
+    def accept_files(self):
+        """Note that the files so far are an initializer's, and no call's results."""
+        self.evidence.accept(self._changed_files())
+
+    def _changed_files(self):
+        states = self._states()
+        return [name for name in states if self._before.get(name) not in (states[name], _LINK)]
+
+    def _lookups(self, aliases):
+        """Return the entries for the calls' lookups since the last time."""
+        entries = [(evidence.SOUGHT, 0, name) for name in self.evidence.take_sought(self._has_appeared)]
+        return entries + self._listings(aliases, self.evidence.take_patterns(), evidence.SEARCHED)
+
+    def _has_appeared(self, name):
+        """Return whether the task has created a path that it has missed, or has waited for it."""
+        if name in self._written or name in self._removed:
+            return True
+        return _exists(self._lstat, self._place(name))
 
     def report_missed(self):
         """Tell the master only which paths the task has lacked."""
@@ -443,13 +517,13 @@ class Watch(object):
             inputs = [OTHER_INPUTS] + [name for name in inputs if name in changes]
         return [(READ, 0, name) for name in inputs + sorted(self._begun.difference(inputs))]
 
-    def _listings(self, aliases):
-        if not self._patterns:
+    def _listings(self, aliases, patterns, kind):
+        if not patterns:
             return []
         inputs = [name for name in self._before if is_listed(name) and not below(name, aliases)]
         entries = []
-        for pattern in sorted(self._patterns):
-            entries.append((LISTED, len([name for name in inputs if fits(name, pattern)]), pattern))
+        for pattern in sorted(patterns):
+            entries.append((kind, len([name for name in inputs if fits(name, pattern)]), pattern))
         return entries
 
     def _uses_outside(self):
@@ -529,6 +603,15 @@ def _asker():
         if module.split(".")[0] not in _HELPERS and not (module == _RENAMING and function.endswith("rename")):
             return module, function
     return "", ""
+
+
+def _frame_of_asker():
+    """Return the frame of the _asker."""
+    module = _asker()[0]
+    frame = sys._getframe(1)
+    while frame.f_back is not None and frame.f_globals.get("__name__") != module:
+        frame = frame.f_back
+    return frame
 
 
 def _is_from_worker():

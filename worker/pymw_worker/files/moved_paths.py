@@ -103,8 +103,11 @@ class Paths(object):
         steps = file_watch.from_folder(path, slashed(self._folder))
         return posixpath.normpath(posixpath.join(slashed(self._origins["."]), steps))
 
-    def around(self, function):
-        """Return a function that calls this one with the task's paths, and returns the program's."""
+    def around(self, function, calls=None):
+        """Return a function that calls this one with the task's paths, and returns the program's.
+
+        `calls` is the wrapper of wrappers/calls.py that calls it, if there is one.
+        """
         of_loading = len(withheld.refusals)  # these concern all calls
 
         def call(*args, **kwargs):
@@ -115,9 +118,17 @@ class Paths(object):
             if self._moves or self._may_have_suspects((args, kwargs)):
                 args, kwargs = value_strings.replaced((args, kwargs), self._place_of_argument)
             del withheld.refusals[of_loading:]
-            value = function(*args, **kwargs)
+            evidence = self._places.watch.evidence
+            try:
+                value = function(*args, **kwargs)
+            except:
+                evidence.forget_call()
+                raise
+            evidence.end_call()
             if withheld.refusals:  # it has caught the exception, so its value is not the program's
-                raise RuntimeError(withheld.refusals[0])
+                file_watch.tell_refused(*withheld.refusals[0])
+            if getattr(calls, "has_parts", False):  # this value may leave long before the job's report
+                self._places.report_call()
             return self._restored_value(value, folder)
 
         return call

@@ -61,6 +61,13 @@ def report_failed_loading():
             quietly(places.watch.report_missed)
 
 
+def note_initialized():
+    """Take note that a pool's initializer has run."""
+    for places in _loaded:
+        if places.watch is not None:
+            quietly(places.watch.accept_files)
+
+
 def may_redirect():
     """Return whether Python's functions for files may have given this task other places than it has named."""
     return bool([places for places in _loaded if places.has_places()])
@@ -140,7 +147,7 @@ class Places(object):
         """Return a function that calls this one with the files in place, and takes its name in `module`."""
         called = function
         if self.paths and type(function).__module__ == _CALLS:  # its calls' arguments are still pickles
-            function.function = self.paths.around(function.function)
+            function.function = self.paths.around(function.function, function)
         elif self.paths:
             called = self.paths.around(function)
         elif not text.PYTHON_3:
@@ -344,6 +351,10 @@ class Places(object):
         from pymw_worker import outputs
 
         return bool(outputs.chosen({name: None}, patterns, {}))
+
+    def report_call(self):
+        """Report what may fail a call whose job continues."""
+        quietly(self.watch.report_call, [short for short, _ in self._links])
 
     def _report(self):
         changes = self.watch.changes()

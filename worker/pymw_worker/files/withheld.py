@@ -17,6 +17,7 @@ import posixpath
 import re
 
 from pymw_worker import text
+from pymw_worker.errors import Withheld
 from pymw_worker.formats import digests
 
 FOLDER = "__pycache__/pymw_withheld"
@@ -36,7 +37,7 @@ _ONLY_MODULES = "//modules"
 _WILDCARD = re.compile(r"[*?[]")
 _SUFFIX = re.compile(r"\.[A-Za-z0-9]+\Z")
 
-refusals = []  # their messages: the task may have caught the exceptions
+refusals = []  # the kind and the name of each: the task may have caught the exceptions
 
 
 def pack(kind, names, strings, lists_only_modules=False):
@@ -86,7 +87,7 @@ class Lists(object):
         return not self._read()
 
     def check_name(self, name, kinds, is_own_listing=False):
-        """Raise RuntimeError if a list of these kinds has a file that is missing, or a listed folder.
+        """Raise Withheld if a list of these kinds has a file that is missing, or a listed folder.
 
         `is_own_listing` says that the program's own code lists that folder, and not a library.
         """
@@ -97,7 +98,7 @@ class Lists(object):
                 _refuse(kind, name)
 
     def check_pattern(self, pattern, kinds):
-        """Raise RuntimeError if a pattern may match a file in a list of these kinds."""
+        """Raise Withheld if a pattern may match a file in a list of these kinds."""
         folder, last = posixpath.split(pattern)
         if not _WILDCARD.search(last):  # the search tests for each such path
             return
@@ -129,5 +130,10 @@ class Lists(object):
 
 
 def _refuse(kind, name):
-    refusals.append(_MESSAGES[kind] % {"name": name, "top": name.split("/")[0]})
-    raise RuntimeError(refusals[-1])
+    refusals.append((kind, name))
+    raise Withheld(message_for(kind, name))
+
+
+def message_for(kind, name):
+    """Return the sentences about a file or a pattern that a list of this kind has."""
+    return _MESSAGES[kind] % {"name": name, "top": name.split("/")[0]}

@@ -15,9 +15,14 @@ from pymw_worker import names, text
 from pymw_worker.formats import log
 from pymw_worker.pickling import omitted_attributes
 from pymw_worker.system import durable
+from pymw_worker.task_api import series
 
 LOST_ATTRIBUTE = "lost-attribute"  # a finding like those of call_checks.py, but about a returned value
 LOST_CLASS = "lost-class"
+MISSING_VARIABLE, MISSING_ARGV = "missing-variable", "missing-argv"  # program_lookups.py finds these
+WITHHELD_VARIABLE = "withheld-variable"  # a call has caught the error of withheld.py
+# The findings of this module that may fail a call, like call_checks.PROVEN.
+PROVEN = (MISSING_VARIABLE, MISSING_ARGV, WITHHELD_VARIABLE)
 
 # The most bytes of each file. Together they fit into one stream of a log.
 _LIMITS = {names.FINDINGS: log.KEPT // 4, names.FILE_REPORT: log.KEPT * 3 // 4}
@@ -94,7 +99,9 @@ def begin_job(slot):
 
 def send_to(receiver):
     """Pass all further lists of lines to a function, in a process that has no supervisor."""
-    _receivers[names.FINDINGS] = _receivers[names.FILE_REPORT] = receiver
+    _receivers[names.FINDINGS] = receiver
+    # These lines may fail their own task, so they must not reach an earlier one whose report is still held.
+    _receivers[names.FILE_REPORT] = lambda lines: series.hold(lambda: receiver(lines))
     omitted_attributes.report_to(_of_lost_attribute)
 
 
@@ -109,7 +116,8 @@ def report(finding, name):
     """Save a finding in the form of call_checks.py."""
     from pymw_worker.task_process import call_checks  # few tasks need it
 
-    of_process(["%s%s %s\n" % (call_checks.REPORT, finding, name)])
+    save = of_files if finding in PROVEN else of_process
+    save(["%s%s %s\n" % (call_checks.REPORT, finding, name)])
 
 
 class Reader(object):

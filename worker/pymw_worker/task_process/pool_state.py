@@ -81,6 +81,9 @@ class PoolProcess(object):
         left_files = sys.modules.get("pymw_worker.task_process.left_files")  # only workers import it
         if left_files is not None:
             left_files.accept()
+        redirection = sys.modules.get("pymw_worker.files.redirection")  # if the function uses files
+        if redirection is not None:
+            redirection.note_initialized()
         if self._state.changes is not None:
             self._state.changes.note_initialization()
         self._start()

@@ -161,6 +161,8 @@ class State(object):
             try:
                 if path:
                     owner = self._find_owner(module_name, path)
+                elif module_name in self.homes:
+                    owner = self.homes[module_name]
                 else:
                     owner = sys.modules[module_name]
             except (LookupError, AttributeError):  # this computer's import has failed, or has not made it
@@ -371,9 +373,13 @@ class State(object):
             if changes is not None:
                 waiting = changes.note_process()
             checks_of_call = self.checks.before_call()
+            withheld.refused.clear()
             if waiting is not None:
                 waiting.enter_function()
-            return function(*args, **kwargs)
+            value = function(*args, **kwargs)
+            if withheld.refused:
+                withheld.report_caught()
+            return value
         finally:
             if _current_tracer() is not tracer:  # the function's own would see, and disturb, the checks
                 sys.settrace(tracer)

@@ -129,15 +129,15 @@ def _write_outcome(slot, produce, *values):
 
 def _load_first(paths, slot, preloaded, card):
     """Take the card from graphics.find; return what function.load does with these paths."""
-    from pymw_worker.task_process import function
+    from pymw_worker.task_process import function, program_lookups
 
     if card is not None:
         from pymw_worker.task_process import graphics
 
         graphics.take(card, slot)
-    del sys.argv[1:]  # the program's modules may parse it when they are imported
+    program_lookups.begin()
     loaded = function.load(*(paths + (preloaded,)))
-    sys.argv[:] = [sys.modules["__main__"].__file__]
+    program_lookups.name_program(sys.modules["__main__"].__file__)
     return loaded
 
 

@@ -7,7 +7,7 @@ that names the variable. pymw/programs/graph/stand_ins.py decides what is replac
 import sys
 
 
-def stand_in(message, special_methods, lineage):
+def stand_in(message, special_methods, lineage, make_error=RuntimeError):
     """Return a stand-in for an object.
 
     Args:
@@ -15,10 +15,11 @@ def stand_in(message, special_methods, lineage):
         special_methods: The names of the object's special methods. Python looks these up in the class, and
             having the same ones keeps `callable(obj)` and `if obj:` as they were.
         lineage: (module's name, qualified name) of the object's class and each of its bases.
+        make_error: Returns the exception for the message.
     """
 
     def refuse(*args, **kwargs):
-        raise RuntimeError(message)
+        raise make_error(message)
 
     def get_attribute(self, name):
         if name == "__class__":  # isinstance asks for it

@@ -16,7 +16,8 @@ import sys
 import types
 import warnings
 
-from pymw_worker.task_process import unsent
+from pymw_worker.errors import Withheld
+from pymw_worker.task_process import findings, program_lookups, unsent
 
 CODE = "__code__"  # in the place of a variable's name: the owner is a function that needs a withheld one
 
@@ -26,16 +27,17 @@ _STAR_IMPORTS = ("IMPORT_STAR", "CALL_INTRINSIC_1")  # the latter since Python 3
 _REFUSING_FUNCTION = """
 def outer(%(cells)s):
     def withheld(*args, **kwargs):
-        raise RuntimeError(%(message)r)
+        raise __import__("sys").modules[%(module)r].refusal(%(name)r, %(message)r)
         return [%(cells)s]
     return withheld
 """
 
 _undo = []  # (function, arguments) of the calls that put back what `withhold` has replaced
+refused = set()  # the names that the running call's own code has read
 
 
 def withhold(owner, name, message, special_methods, lineage, environment=()):
-    """Make each use of a variable raise RuntimeError, until `release` is called.
+    """Make each use of a variable raise Withheld, until `release` is called.
 
     The owner is a module, class, function or dictionary. See unsent.stand_in for the next three arguments.
     `environment` has the names of the environment variables from which the program's import took the value.
@@ -51,11 +53,27 @@ def withhold(owner, name, message, special_methods, lineage, environment=()):
     methods.append("__repr__")
     if is_class:
         methods.append("__get__")
-    stand_in = unsent.stand_in(message, methods, lineage)
+    stand_in = unsent.stand_in(message, methods, lineage, lambda message: refusal(name, message))
     _undo.append((_put_back, (owner, name, stand_in, _names_of(owner).get(name, _ABSENT))))
     _put(owner, name, stand_in)
     if isinstance(owner, types.ModuleType):
         setattr(_guarded_class_of(owner), name, _Guard(name, stand_in, message))
+
+
+def refusal(name, message):
+    """Return the exception for a use of a withheld variable, and note that use."""
+    frame = sys._getframe(1)
+    while frame.f_back is not None and frame.f_globals.get("__name__") in (__name__, unsent.__name__):
+        frame = frame.f_back
+    if program_lookups.is_own_call(frame):  # libraries look at all attributes, and ignore any error
+        refused.add(name)
+    return Withheld(message)
+
+
+def report_caught():
+    """Report the refusals of a call that has returned all the same: its value is not the program's."""
+    for name in sorted(refused):
+        findings.report(findings.WITHHELD_VARIABLE, name)
 
 
 def release():
@@ -100,7 +118,7 @@ class _Guard(object):
             raise AttributeError(self._name)
         value = vars(module)[self._name]
         if value is self._stand_in and not _takes_all_names(sys._getframe(1)):
-            raise RuntimeError(self._message)
+            raise refusal(self._name, self._message)
         return value
 
     def __set__(self, module, value):
@@ -139,7 +157,8 @@ def _by_name(module):
 
 def _refuse_calls(function, message):
     cells = ["cell%d" % number for number in range(len(function.__code__.co_freevars))]
-    text = _REFUSING_FUNCTION % {"cells": ", ".join(cells), "message": message}
+    fields = {"cells": ", ".join(cells), "module": __name__, "name": function.__name__, "message": message}
+    text = _REFUSING_FUNCTION % fields
     names = {}
     eval(compile(text, "<%s>" % function.__name__, "exec"), names)
     _undo.append((_set_code, (function, function.__code__)))

@@ -46,6 +46,7 @@ class Calls(object):
     Without `is_sent`, the values stay in this process and are not copied, like the value of a single call.
     """
 
+    has_parts = False  # whether the values of the running job may leave before its end
     _has_separate_tasks = False  # whether the program can end or repeat a single one of the calls
 
     def __init__(self, function, is_sent=True):
@@ -74,6 +75,7 @@ class Calls(object):
             the values, so that a reader which does not know of it refuses the result.
         """
         ended = _Ended(calls, seconds, in_parts)
+        self.has_parts = in_parts
         call_checks = None if in_parts else sys.modules.get(_CALL_CHECKS)  # parts would leave unchecked
         if call_checks is not None:
             call_checks.begin_sharing()

@@ -14,7 +14,7 @@ import re
 import sys
 import tempfile
 import time
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Container, Iterable, Iterator
 from contextlib import suppress
 from itertools import islice
 from pathlib import Path, PurePosixPath
@@ -23,15 +23,22 @@ from weakref import WeakKeyDictionary
 
 from pymw_packager.private_files import secret_rules
 from pymw_packager.warn_once import WarnOnce
-from pymw_worker.files import file_watch
+from pymw_worker.files import evidence, file_watch
+from pymw_worker.files import withheld as withheld_inputs
 
 from pymw import terminal
 from pymw.errors import LoadError
 from pymw.files import companions
 from pymw.files.file_names import as_typed, name_in_home, path_of, relative_name
-from pymw.files.returning import file_hints, large_inputs, wanted_files, withheld
+from pymw.files.returning import file_hints, large_inputs, lost_work, wanted_files, withheld
 from pymw.files.returning.file_report import FileReport, inputs_of
-from pymw.files.returning.implied_outputs import given_options, listed_patterns, matching
+from pymw.files.returning.implied_outputs import (
+    given_options,
+    has_chosen_outputs,
+    has_only_scratch,
+    listed_patterns,
+    matching,
+)
 from pymw.files.returning.naming import Naming, sentence
 from pymw.files.returning.wanted_files import Named, NamedByTasks
 from pymw.files.task_folder import is_hidden
@@ -41,26 +48,42 @@ from pymw.programs.user_function import UserFunction
 from pymw.system import doubts
 from pymw.tasks import ending, shared_disk
 from pymw.tasks.ending import Ending
+from pymw.tasks.reasons import Cause, Reason
 
 Task = Future[Any]
 
 _MAX_PATTERNS = 20  # of one task
 _MAX_VISITED = 100_000  # entries of folders for all of these
 _MAX_LACKING = 100
+_MAX_REMEMBERED = 20  # paths that one listing has lacked
+_NAME_OF_FILE = re.compile(r"[\w ./*?+-]{1,200}")
+_IF_SCRATCH = ". If you don't need them, set outputs=False"
+_IN_VAIN = "has looked in vain for", "which this computer has"
+_DID_NOT_COME_BACK = (
+    ", which did not come back: a task's files must fit into the option disk=, be "
+    "fewer than 8,000, and have names that Windows can store"
+)
 _MAX_COMPARED = 10_000  # listings that are remembered
 # Libraries make these again wherever they are missing, and PyMW sends its own.
 _REMADE = re.compile(r"(\A|/)\.?(matplotlib|fontconfig|fonts|numba|pymw)(/|\Z)")
 
 
 class Workers(NamedTuple):
-    """Where tasks run: whether those without files do in the program's folder, and whether on volunteers."""
+    """Where tasks run.
+
+    Attributes:
+        may_be_here: Whether those without files run in the program's folder.
+        on_volunteers: Whether they run on volunteers' computers.
+        have_own_folders: Whether each has a folder that ends with it, even without files.
+    """
 
     may_be_here: bool
     on_volunteers: bool
+    have_own_folders: bool = False
 
 
 class _Comparison(NamedTuple):
-    """The Unix time at which a listing was compared, and the first path that the task lacked, if any."""
+    """The Unix time at which a listing was compared, and the first paths that the task lacked."""
 
     moment: float
     lacking: list[Path]
@@ -86,15 +109,64 @@ class Differences:
 
     def lacking(self, task: Task, report: FileReport) -> list[Path]:
         """Return the program's paths that a task has looked for in vain. Call it before its files arrive."""
-        paths: list[Path] = []
-        for name in report.missed:
-            with suppress(OSError, ValueError, RuntimeError):  # a name may be no path at all
-                paths += [path for path in _meanings(name) if _has_data(path)][:1]
+        paths = _existing(report.missed)
         with suppress(OSError, ValueError):
-            paths += self._not_listed(task, report)
+            paths += self._not_listed(task, report, file_watch.LISTED)
         with suppress(OSError, ValueError):  # it may have created what it has not found, as shelve does
             paths += self._unsent(task, list(report.of_kind(file_watch.UPDATED)))
         return list(dict.fromkeys(paths))[:_MAX_LACKING]
+
+    def needed(self, task: Task, report: FileReport) -> list[Path]:
+        """Return those lacking paths that fail a task (evidence.py). Call it before its files arrive."""
+        if not self._has_own_folder(task):
+            return []
+        sought = list(report.of_kind(evidence.SOUGHT))
+        if not self._workers.on_volunteers:  # the task has looked at this very computer
+            sought = [name for name in sought if not file_watch.is_absolute(name)]
+        paths = _existing(sought)
+        with suppress(OSError, ValueError):
+            paths += self._unsent(task, [name for name in sought if relative_name(name) == name])
+        with suppress(OSError, ValueError):
+            listed = list(self._not_listed(task, report, evidence.SEARCHED))
+            own = {*report.written, *report.of_kind(evidence.LEFT)} if listed else set()
+            paths += [path for path in listed if path.as_posix() not in own]
+        paths = list(dict.fromkeys(paths))[:_MAX_LACKING]
+        return [path for path in paths if not self._is_library_login(task, path)]
+
+    def _has_own_folder(self, task: Task) -> bool:
+        options = task.options
+        is_apart = self._workers.have_own_folders or bool(options.files or options.outputs)
+        return is_apart and not options.reads_originals
+
+    def reasons(self, task: Task, end: Ending, report: FileReport, needed: list[Path]) -> list[Reason]:
+        """Return why the files of a task fail it, if it has returned a value."""
+        if end.status not in (ending.VALUE, ending.EXCEPTION) or not self._has_own_folder(task):
+            return []
+        reasons = [Reason(Cause.LOOKUP, message) for message in _caught_refusals(report)]
+        with suppress(OSError, ValueError):
+            if needed:
+                verb, clause = _IN_VAIN
+                after = self._about_lacking(task, needed, clause, self._other_way(task, end))
+                message = sentence(f"{task.work.name} {verb} ", list(map(_shown, needed)), after)
+                reasons.append(Reason(Cause.LOOKUP, message))
+        with suppress(OSError, ValueError):
+            reasons += [Reason(Cause.LEFT_FILES, text) for text in self._lost(task, end, report, needed)]
+        return reasons
+
+    def _lost(self, task: Task, end: Ending, report: FileReport, needed: list[Path]) -> Iterator[str]:
+        """Yield the messages about the files that a task has written, and that nothing brings back."""
+        if has_chosen_outputs(task) or isinstance(task.work.function, Command) or task._is_script:
+            return
+        wrote = f"{task.work.name} wrote "
+        written = list(dict.fromkeys([*report.written, *report.of_kind(evidence.LEFT)]))
+        left = _left_behind(written, _wanted(task, end, written), needed)
+        if left := lost_work.among(left, report):
+            yield sentence(wrote, left, self._about_left(task, report, left)) + _IF_SCRATCH
+        if unsent := lost_work.among(list(report.of_kind(file_watch.UNSENT)), report):
+            yield sentence(wrote, unsent, _DID_NOT_COME_BACK)
+
+    def _other_way(self, task: Task, end: Ending) -> str:
+        return shared_disk.advice(end.facts, _is_from_shell(task), task.options.place)
 
     def _unsent(self, task: Task, names: list[str]) -> list[Path]:
         """Return the program's files of these names that a task has not got, and that no task has written."""
@@ -105,9 +177,15 @@ class Differences:
         return [path_of(name, Path()) for name in unsent if not self._is_output(path_of(name, Path.cwd()))]
 
     def tell(
-        self, task: Task, end: Ending, error: BaseException | None, report: FileReport, lacking: list[Path]
+        self,
+        task: Task,
+        end: Ending,
+        error: BaseException | None,
+        report: FileReport,
+        lacking: list[Path],
+        raised: Container[Cause] = (),
     ) -> None:
-        """Name the differences in warnings, and in a note of the task's exception."""
+        """Name the differences in warnings and in a note of the task's exception, except those `raised`."""
         if task.done() or task.options.reads_originals:
             return
         is_here = self._workers.may_be_here and not (task.options.files or task.options.outputs)
@@ -116,7 +194,7 @@ class Differences:
                 self._advise_outputs(task, report)
                 return
             if end.status in (ending.VALUE, ending.EXCEPTION):
-                self._tell_changes(task, end, report, lacking)
+                self._tell_changes(task, end, report, lacking, Cause.LEFT_FILES in raised)
                 self._tell_code(task, end)
                 self._tell_outside(task, end, report)
                 self._tell_permissions(task, report)
@@ -124,10 +202,10 @@ class Differences:
             if end.status == ending.EXCEPTION or isinstance(error, LoadError):
                 self._explain(task, end, error, report, lacking)
             else:
-                other_way = shared_disk.advice(end.facts, _is_from_shell(task), task.options.place)
-                self._tell_lacking(
-                    task, lacking, "has looked in vain for", "which this computer has", other_way
-                )
+                if Cause.LOOKUP not in raised:
+                    self._tell_lacking(task, lacking, *_IN_VAIN, self._other_way(task, end))
+                    for message in _caught_refusals(report):
+                        self._warnings.warn(message, (task.work.name, "refusal"))
                 self._tell_unwritten(task, report)
         if report.missed:
             self._missed[task.work] = report.missed
@@ -136,10 +214,10 @@ class Differences:
                 f"a value of {task.work.name} has a worker's path in the place of yours: use relative paths"
             )
 
-    def _not_listed(self, task: Task, report: FileReport) -> Iterator[Path]:
+    def _not_listed(self, task: Task, report: FileReport, kind: str) -> Iterator[Path]:
         """Yield the paths that the task's listings and patterns would have found here, too."""
         budget = iter(range(_MAX_VISITED))
-        for pattern, count in islice(report.of_kind(file_watch.LISTED).items(), _MAX_PATTERNS):
+        for pattern, count in islice(report.of_kind(kind).items(), _MAX_PATTERNS):
             question = task.work.name, pattern, count
             # Every call of a map may list the same large folder, but a later map may find more in it.
             last = self._compared.get(question)
@@ -150,7 +228,7 @@ class Differences:
             names = _matches(pattern, budget)
             lacking = self._not_seen(task, names, count) if len(names) > count else []
             if last or len(self._compared) < _MAX_COMPARED:
-                self._compared[question] = _Comparison(moment, lacking[:1])
+                self._compared[question] = _Comparison(moment, lacking[:_MAX_REMEMBERED])
             yield from lacking
 
     def _not_seen(self, task: Task, names: list[str], count: int) -> list[Path]:
@@ -198,15 +276,19 @@ class Differences:
         topic = task.work.name, verb
         by_name = {_shown(path): path for path in paths if not self._is_library_login(task, path)}
         names = self._naming.new(topic, by_name)
-        if not names:
-            return
+        if names:
+            after = self._about_lacking(task, [by_name[name] for name in names], clause, other_way)
+            self._naming.warn(topic, f"{task.work.name} {verb} ", names, after)
+
+    def _about_lacking(self, task: Task, paths: list[Path], clause: str, other_way: str) -> str:
+        """Return the end of a message about paths that a task lacks."""
         named = self._named_by(task)
-        harmless = [path for name in names for path in _to_suggest(by_name[name], named)]
+        harmless = [suggested for path in paths for suggested in _to_suggest(path, named)]
         after = f", {clause}"
         if harmless:
             advice = file_hints.advice_for_inputs(harmless, task.options, _is_from_shell(task), named)
             after += f". {advice}{other_way}"
-        self._naming.warn(topic, f"{task.work.name} {verb} ", names, after)
+        return after
 
     def _is_library_login(self, task: Task, path: Path) -> bool:
         """Return whether a path is a login token, which libraries look for even if they need none."""
@@ -273,26 +355,20 @@ class Differences:
             "Test that in the program, and pass the answer to the task",
         )
 
-    def _tell_changes(self, task: Task, end: Ending, report: FileReport, lacking: list[Path]) -> None:
+    def _tell_changes(
+        self, task: Task, end: Ending, report: FileReport, lacking: list[Path], has_raised: bool
+    ) -> None:
         """Name what a task has written or removed in its folder, and the program does not see."""
         function, options = task.work.name, task.options
-        # Those that match have come back, or are unchanged, or have had their own warning.
-        wanted = set(matching(report.written, options.listed_outputs))
-        if end.status == ending.VALUE and end.files is None:  # its job has not asked for any
-            wanted = set()
-        left = _left_behind(report, wanted, lacking)
+        wanted = _wanted(task, end, report.written)
+        left = [] if has_raised or has_only_scratch(task) else _left_behind(report.written, wanted, lacking)
         if end.files and not options.sends_named_files:  # the user has chosen, but may read an old version
             left = list(filter(_exists, left))
         still_wanted = [] if given_options(task).brings_named_outputs else sorted(wanted)
         self._tell_left(task, report, left, still_wanted)
         self._tell_paths(function, report)
-        self._naming.warn(
-            (function, file_watch.UNSENT),
-            f"{function} wrote ",
-            report.of_kind(file_watch.UNSENT),
-            ", which did not come back: a task's files must fit into the option disk=, be "
-            "fewer than 8,000, and have names that Windows can store",
-        )
+        unsent = () if has_raised else report.of_kind(file_watch.UNSENT)
+        self._naming.warn((function, file_watch.UNSENT), f"{function} wrote ", unsent, _DID_NOT_COME_BACK)
         self._naming.warn(
             (function, file_watch.REMOVED),
             f"{function} removed or renamed ",
@@ -339,10 +415,15 @@ class Differences:
     ) -> None:
         topic = task.work.name, "left"
         if names := self._naming.new(topic, names):
-            wanted = [*names[:_MAX_LACKING], *others]
-            unwatched = [name for name in names if report.writing(name).kind == file_watch.CHANGED]
-            after = _how_to_get(task, wanted, self._if_it_reads(task, unwatched))
+            after = self._about_left(task, report, names, others)
             self._naming.warn(topic, f"{task.work.name} wrote ", names, after)
+
+    def _about_left(
+        self, task: Task, report: FileReport, names: list[str], others: Iterable[str] = ()
+    ) -> str:
+        """Return the end of a message about files that a task has left."""
+        unwatched = [name for name in names if report.writing(name).kind == file_watch.CHANGED]
+        return _how_to_get(task, [*names[:_MAX_LACKING], *others], self._if_it_reads(task, unwatched))
 
     def _if_it_reads(self, task: Task, written: list[str]) -> str:
         """Return the sentences for files that a task may have meant to read before it wrote them, or ""."""
@@ -356,7 +437,8 @@ class Differences:
     def _advise_outputs(self, task: Task, report: FileReport) -> None:
         """Say once what a task that runs in the program's folder would need elsewhere. Nothing is lost."""
         function = task.work.name
-        if report.left and task.writes is None and not self._advice.has_warned(function):
+        has_said_how = task.writes is not None or has_only_scratch(task)
+        if report.left and not has_said_how and not self._advice.has_warned(function):
             after = _how_to_get(task, report.left[:_MAX_LACKING])
             self._advice.warn(sentence(f"{function} wrote ", report.left, after), topic=function)
 
@@ -376,14 +458,37 @@ def _without_unsent(named: Named, task: Task) -> Named:
     return named._replace(inside=inside)
 
 
-def _left_behind(report: FileReport, wanted: set[str], lacking: list[Path]) -> list[str]:
+def _existing(names: Iterable[str]) -> list[Path]:
+    """Return the program's paths for those names of a task that lead to data here."""
+    paths: list[Path] = []
+    for name in names:
+        with suppress(OSError, ValueError, RuntimeError):  # a name may be no path at all
+            paths += [path for path in _meanings(name) if _has_data(path)][:1]
+    return paths
+
+
+def _caught_refusals(report: FileReport) -> Iterator[str]:
+    """Yield the messages for withheld files whose exception a call has caught."""
+    for kind in withheld_inputs.KINDS:
+        for name in islice(report.of_kind(kind), 1):
+            yield withheld_inputs.message_for(kind, name if _NAME_OF_FILE.fullmatch(name) else "a file")
+
+
+def _wanted(task: Task, end: Ending, written: list[str]) -> set[str]:
+    """Return the written files that have come back, or are unchanged, or have had their own warning."""
+    if end.status == ending.VALUE and end.files is None:  # its job has not asked for any
+        return set()
+    return set(matching(written, task.options.listed_outputs))
+
+
+def _left_behind(written: list[str], wanted: set[str], lacking: list[Path]) -> list[str]:
     """Return the files and new directories that a task has written, and that the program may miss."""
-    left = [name for name in report.written if name.endswith("/") or name not in wanted]
+    left = [name for name in written if name.endswith("/") or name not in wanted]
     left = [name for name in left if not (name.endswith("/") and _exists(name))]
     left = [name for name in left if not companions.is_rebuilt(name)]
     # What the task has lacked is first of all an input: its own version must not replace the program's.
     # Files with the same stem are parts of that version.
-    stems = {_without_suffix(name) for name in report.written if _was_lacking(name, lacking)}
+    stems = {_without_suffix(name) for name in written if _was_lacking(name, lacking)}
     return [name for name in left if _without_suffix(name) not in stems]
 
 

@@ -24,7 +24,7 @@ from pymw_worker import outputs
 from pymw.files.file_names import SCRIPT_FOLDER, is_outside, path_of
 from pymw.files.task_folder import ImpliedOutputs, is_hidden
 from pymw.future import Future
-from pymw.tasks.options import Options
+from pymw.tasks.options import SCRATCH, Options
 
 _NOT_A_PATTERN = re.compile(r"\A/|[:\\]|(\A|/)\.\.(/|\Z)")
 
@@ -57,6 +57,7 @@ def expected(
 def ask_for(task: Future[Any]) -> None:
     """Give a task the options for its outputs, after it has got its key."""
     if implied := implied_of(task):
+        task.writes = implied._replace(are_others_scratch=task.options.outputs is SCRATCH)
         task.options = task.options.changed(outputs=(*implied.listed, *implied.patterns), in_place=True)
 
 
@@ -70,6 +71,17 @@ def listed_patterns(task: Future[Any]) -> tuple[str, ...]:
     """Return the patterns of a task's outputs that the user has written."""
     implied = implied_of(task)
     return implied.listed if implied else task.options.listed_outputs
+
+
+def has_only_scratch(task: Future[Any]) -> bool:
+    """Return whether the user has said `outputs=False`."""
+    implied = implied_of(task)
+    return implied.are_others_scratch if implied else task.options.outputs is SCRATCH
+
+
+def has_chosen_outputs(task: Future[Any]) -> bool:
+    """Return whether the user has given the option `outputs`, so that all other files are scratch."""
+    return has_only_scratch(task) or bool(listed_patterns(task))
 
 
 def matching(names: Collection[str], patterns: tuple[str, ...]) -> list[str]:

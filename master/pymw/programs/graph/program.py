@@ -90,6 +90,7 @@ class Program:
         sendable = self._sendable_variables()
         self.sent = {variable: pickled.value for variable, pickled in sendable.items()}
         sendable = {variable: sendable[variable] for variable in sendable if variable not in self._left_out}
+        self._refusals += withheld.refusals_in_script(snapshot.named or snapshot, sendable)
         self._groups = make_groups(sendable, snapshot, workers, cache.groups)
         self._group_with = {object_id: group for group in self._groups for object_id in group.objects}
         self.generators = task_checks.generators_in([check for each in self._groups for check in each.checks])

@@ -15,7 +15,7 @@ from __future__ import annotations
 
 import re
 import sys
-from collections.abc import Iterator, Mapping
+from collections.abc import Container, Iterator, Mapping
 from types import FunctionType, GenericAlias, UnionType
 from typing import Any
 
@@ -173,6 +173,20 @@ def _stale_secrets(secrets: set[Variable], snapshot: Snapshot) -> dict[Variable,
         ):
             stale[variable] = names
     return stale
+
+
+def refusals_in_script(snapshot: Snapshot, sent: Container[Variable]) -> list[Refusal]:
+    """Return the same for the script's other globals, if the task may compute their names."""
+    result: list[Refusal] = []
+    for module in sorted(snapshot.code.computes_names_in - snapshot.code.guessed_modules):
+        for name, value in sorted(vars(sys.modules[module]).copy().items()):
+            variable = Variable(module, (), name)
+            is_known = variable in sent or (module, name) in snapshot.definitions.by_name
+            if not (is_known or name.startswith("__") or name in snapshot.code.names):
+                kind = type(value)
+                methods, lineage = stand_ins.special_methods(kind), stand_ins.lineage(kind)
+                result.append((tuple(variable), _message(variable), methods, lineage, []))
+    return result
 
 
 def _globals_of(function: FunctionType) -> list[str]:

@@ -40,7 +40,7 @@ from pymw.programs.settings.statements import Repeated
 from pymw.programs.settings.values import Settings
 
 _READERS_OF_ARGV = ("argv", "parse_args", "parse_known_args")
-_SET_BY_WORKER = re.compile(r"_|HOME|PATH|LANG|TMP|TEMP|TMPDIR|(PYMW|PYTHON|XDG_|LC_|CUDA_)\w*|\w*_THREADS")
+SET_BY_WORKER = re.compile(r"_|HOME|PATH|LANG|TMP|TEMP|TMPDIR|(PYMW|PYTHON|XDG_|LC_|CUDA_)\w*|\w*_THREADS")
 _Entry = tuple[tuple[str, ...], Any, bool]  # a place, its value, and whether tasks leave it alone
 
 
@@ -264,7 +264,7 @@ def _warn_of_environment(workers: Workers, snapshot: Snapshot) -> None:
         return
     variables = process_environment.copy()
     for name in sorted(names.intersection(variables)):
-        if _SET_BY_WORKER.fullmatch(name):
+        if SET_BY_WORKER.fullmatch(name):
             continue
         if not workers.shares_disk:
             workers.warn_of_volunteers(

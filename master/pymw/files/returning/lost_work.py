@@ -1,0 +1,30 @@
+"""Chooses the files whose loss fails a call, among those that it has left in its own directory.
+
+Path(f"result{seed}.csv").write_text(table)     # the program will miss this file
+joblib.Memory("cache").cache(fit)(seed)         # but not this one
+"""
+
+from __future__ import annotations
+
+import re
+from pathlib import PurePosixPath
+
+from pymw_worker.files import evidence
+
+from pymw.files.returning.file_report import FileReport
+
+# Hidden files, the names of `tempfile`, those of locks and unfinished writes, and SQLite's working files.
+_TEMPORARY = re.compile(
+    r"(\A|/)(\.|tmp\w{8}(\.|/|\Z)|(tmp|temp)/)|(\.(tmp|temp|lock|swp)|~|-(wal|shm|journal))\Z", re.IGNORECASE
+)
+
+
+def among(names: list[str], report: FileReport) -> list[str]:
+    """Return the names that may have results: no empty directories, temporary files, logs or caches."""
+    incidental = report.of_kind(evidence.INCIDENTAL)
+    return [name for name in names if name not in incidental and _may_have_results(name)]
+
+
+def _may_have_results(name: str) -> bool:
+    is_in_cache = evidence.is_cache(str(PurePosixPath(name).parent))
+    return not (name.endswith("/") or is_in_cache or _TEMPORARY.search(name))

@@ -23,7 +23,7 @@ SOON = 120
 
 @pytest.fixture(scope="module")
 def master():
-    with pymw.Master(combining(), keep_process=True) as opened:
+    with pymw.Master(combining(), keep_process=True, outputs=False) as opened:
         yield opened
 
 
@@ -112,7 +112,7 @@ def test_a_later_job_shows_its_own_progress_and_reports(master, tmp_path):
 
 
 def test_a_process_is_paused_with_its_children_and_ends_with_its_worker():
-    with pymw.Master(combining(), keep_process=True, outputs=False) as master:
+    with pymw.Master(combining(), keep_process=True) as master:
         pid, children = master.submit(act, "start_helpers").result(SOON)
         tree = [pid, *children]
         master.options(fresh=True).submit(other).result(SOON)

@@ -33,7 +33,7 @@ def ended(
     calls = chunk.calls if chunk else 1
     if error is not None:
         # The text of a user's exception is taken from the worker, because its __str__ may do anything.
-        message = str(error) if isinstance(error, PyMWError) else end.message
+        message = str(error) if issubclass(type(error), PyMWError) else end.message
         return [(function, "failed", calls, _cause(type(error).__name__, message))]
     if chunk is None:
         return [(function, "finished", 1, "")]

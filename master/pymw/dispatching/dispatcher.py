@@ -363,7 +363,8 @@ class Dispatcher(Owner):
         return self._interface.is_behind(task)
 
     def note_failure(self, task: Task, error: BaseException, end: Ending) -> None:
-        if isinstance(error, DoubtError if end.status == ending.EXCEPTION else PyMWError):
+        # `isinstance` would run the code of the function's own exception.
+        if type(error) is DoubtError or (end.status != ending.EXCEPTION and isinstance(error, PyMWError)):
             self._unread.add(task.work.name, error, task.submitted if task.work.map_name else None)
 
     def _cancel_work(self, task: Task) -> None:
@@ -647,7 +648,7 @@ class Dispatcher(Owner):
     def _try_again(self, task: Task, end: Ending, error: BaseException | None) -> bool:
         """Queue a failed task again, if it has attempts left, or has got what it lacked."""
         has_retry = task.attempts - task.repairs <= task.options.retries and end.status not in _HOPELESS
-        has_retry = has_retry and not isinstance(error, DoubtError)
+        has_retry = has_retry and type(error) is not DoubtError
         is_free = end.is_repaired or end.is_provisional
         if self._closing or not (has_retry or is_free):
             return False

@@ -4,6 +4,7 @@ study_1.11.0.tar.xz has the program, and `make.py`, which has written the rest. 
 runs' settings was then replaced. These bundles bring their own copies of the worker's modules.
 """
 
+import json
 import shutil
 import subprocess
 import sys
@@ -48,7 +49,14 @@ def printed_after_retrying():
 
 
 def test_the_run_opens_whole_and_computes_no_saved_call_again():
-    assert run("pymw", "export", "study") == Path("exported").read_text("utf-8")
+    before = map(json.loads, Path("exported").read_text("utf-8").splitlines())
+    now = map(json.loads, run("pymw", "export", "study").splitlines())
+    for old, new in zip(before, now, strict=True):
+        assert {name: new[name] for name in old} == old
+    run("pymw", "export", "study", "--output", "study.csv")
+    table = Path("study.csv").read_text("utf-8")
+    assert table.startswith("task,function,version,arg1,")
+    assert table.count(",in_chunks,") == 4  # calls in two tasks
     assert "at 2" in run("pymw", "log", "study", "1")
     assert run("python", "study.py", "study") == printed_after_retrying()  # its values are random
 

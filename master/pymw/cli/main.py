@@ -43,6 +43,8 @@ examples:
       List the runs in pymw_runs, and show whether a program is working on them.
   pymw status sweep-7
       Show the run's progress and speed, its failures with their causes, and each worker's share.
+  pymw export sweep-7 --output results.csv
+      Write a table with a row for each call, for a spreadsheet.
   pymw export sweep-7 --output results.jsonl
       Write all tasks with their arguments and values, one JSON object per line, for jq or pandas.
   pymw export sweep-7 --failed | head

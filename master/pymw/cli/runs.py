@@ -27,15 +27,23 @@ if TYPE_CHECKING:
 _PROGRAM = "pymw"
 
 EXPORT = """\
-Writes one JSON object for each task of a run, in the order of their numbers. Its fields are: task (the
+With --output FILE.csv, writes a table with a row for each call: its parameters, its value or a column for
+each key of a returned dict, and how it ended. A string that a spreadsheet would run or change gets an
+apostrophe before it.
+
+Otherwise writes one JSON object for each task, in the order of their numbers. Its fields are: task (the
 number), function, args, kwargs, state (finished, failed, running or waiting), value or error (with type,
 message and traceback), stdout_length, log (details of the worker's computer), submitted, started and finished
-(in UTC), elapsed (in seconds), attempts, and worker.
+(in UTC), elapsed (in seconds), attempts, worker, computers (all whose results have agreed), version,
+variables (small globals that differ between the tasks), and parameters (the arguments by name). A task of a
+chunk or of joblib has calls instead of parameters, each with function, parameters, state, and value or error.
 
 Tuples, sets and numpy arrays become lists. Bytes become {"base64": ...}, and complex numbers become
 {"real": ..., "imag": ...}. Dates become ISO 8601 strings; Decimals and infinities become strings, too. This
 command does not run your program, so an instance of one of its classes becomes {"class": NAME, ...} with its
-attributes. An argument that has no JSON form becomes a string, as Python prints it."""
+attributes. An argument that has no JSON form becomes a string, as Python prints it. A DataFrame becomes a
+dictionary of its columns, and a Series a list. Row labels other than 0, 1, 2 and so on become a DataFrame's
+first column, and make a Series {"index": ..., "values": ...}."""
 
 
 def add_to(commands: Any) -> None:
@@ -52,11 +60,16 @@ def add_to(commands: Any) -> None:
         "status", help="show a run's progress, also while only its project works on it"
     )
     status.set_defaults(command=_status)
-    export = commands.add_parser("export", help="write the tasks of a run as JSON lines", description=EXPORT)
-    export.add_argument(
-        "--output", metavar="FILE", type=user_path, help="write to this file (default: standard output)"
+    export = commands.add_parser(
+        "export", help="write the tasks of a run as CSV or JSON lines", description=EXPORT
     )
-    export.add_argument("--failed", action="store_true", help="write only the tasks that failed")
+    export.add_argument(
+        "--output",
+        metavar="FILE",
+        type=user_path,
+        help="write to this file, as CSV if its name ends with .csv (default: JSON to standard output)",
+    )
+    export.add_argument("--failed", action="store_true", help="write only the calls that failed")
     export.add_argument(
         "--all-versions",
         action="store_true",
@@ -117,17 +130,21 @@ def _status(options: argparse.Namespace) -> int:
 
 
 def _export(options: argparse.Namespace) -> int:
-    from pymw.runs.export import Export
+    from pymw.runs import csv_export, export
+    from pymw.runs.table import Table
 
-    export = Export(run_folder.find(options.run), options.failed, options.all_versions)
-    if options.output is None:
-        sys.stdout.writelines(export.lines())
+    table = Table(run_folder.find(options.run), options.failed, options.all_versions)
+    output = options.output
+    if output is None:
+        sys.stdout.writelines(export.json_lines(table))
+    elif output.suffix.lower() == ".csv":
+        files.write(output, csv_export.csv_lines(table, output.parent), 0o666 & ~_umask())
     else:
-        files.write(options.output, map(str.encode, export.lines()), 0o666 & ~_umask())
-    if export.unreadable:
-        values = counted(export.unreadable, "value")
+        files.write(output, map(str.encode, export.json_lines(table)), 0o666 & ~_umask())
+    if table.unreadable:
+        values = counted(table.unreadable, "value")
         command.complain(_PROGRAM, f"{values} could not be read; the exported lines say why.")
-    return FAULTY if export.unreadable else OK
+    return FAULTY if table.unreadable else OK
 
 
 def _umask() -> int:

@@ -603,6 +603,9 @@ class Dispatcher(Owner):
     def keep_text(self, name: str, text: str) -> None:
         """Save a text for later programs. Raises RunError."""
 
+    def note_joblib_functions(self, functions: Iterable[Any]) -> None:
+        """Save the names of the parameters that the calls of joblib's next batch have."""
+
     def keep_doubt(self, record: Any, message: str) -> None:
         """Add a doubt to a saved value, given its task's `record`. Raises RunError."""
 

@@ -23,84 +23,14 @@ from pymw_worker.pickling import raised
 from pymw.results.untrusted import stand_ins
 from pymw.results.untrusted.stand_ins import NamedThing, StandIn
 from pymw.results.untrusted.standard_types import zones
-
-_MAX_RANGE = 1_000_000  # the longest range that is written as a list
-_MICROSECONDS = {"s": 10**6, "ms": 1000, "us": 1, "ns": 0.001}
+from pymw.runs import pandas_pickles, saved_tables
+from pymw.runs.saved_tables import Column, Frame, Series
 
 MAX_PARTS = 20_000_000  # parts of a value: a small pickle can represent an endless value
 _TEXT = 16  # characters that count as one part, beyond those of the pickle
 _DEEPEST = 200  # nested values
 _LONGEST_INTEGER = 10_000  # bits: Python refuses to write longer ones in decimal
 _CLOUDPICKLE = "cloudpickle.cloudpickle."
-
-
-class Column:
-    """A column of a table. Its values are listed only on writing: a small pickle can repeat it many times."""
-
-    def __init__(self, parts: Any, *_: Any) -> None:
-        self._parts = parts
-
-    def tolist(self) -> list[Any]:
-        """Return the values, None for missing ones. Raises any error that damaged parts cause."""
-        if not isinstance(self._parts, tuple):
-            return list(self._parts.tolist())
-        kind, data, *rest = self._parts
-        if kind == "category":
-            categories = rest[0].tolist()
-            return [None if code < 0 else categories[code] for code in data.tolist()]
-        if kind == "zone":
-            return [str(moment) for moment in data.astype("M8[us]")]
-        values = data.tolist() if hasattr(data, "tolist") else data
-        return [None if gone else value for value, gone in zip(values, rest[0].tolist(), strict=True)]
-
-    def __repr__(self) -> str:
-        return repr(self.tolist())
-
-
-class _Levels(Column):
-    """An index with several levels."""
-
-    def __init__(self, levels: Any, codes: Any, *_: Any) -> None:
-        self._levels, self._codes = levels, codes
-
-    def tolist(self) -> list[Any]:
-        levels = [level.tolist() for level in self._levels]
-        rows = zip(*[codes.tolist() for codes in self._codes], strict=True)
-        return [tuple(level[code] for level, code in zip(levels, row, strict=True)) for row in rows]
-
-
-class _Range(Column):
-    """An index of consecutive numbers."""
-
-    def __init__(self, start: int, stop: int, step: int, _: Any) -> None:
-        self._range = range(start, stop, step)
-
-    def tolist(self) -> list[Any]:
-        return list(self._range) if len(self._range) < _MAX_RANGE else [str(self._range)]
-
-
-class Table:
-    """A table. In an export it is a dictionary of its columns."""
-
-    def __init__(self, names: Column, _rows: Any, columns: list[Any], *_: Any) -> None:
-        self._names, self._columns = names, columns
-
-    def columns(self) -> dict[str, Column]:
-        """Return the columns by name. Raises any error that damaged parts cause."""
-        names = map(str, self._names.tolist())
-        return {name: Column(each) for name, each in zip(names, self._columns, strict=True)}
-
-    def __repr__(self) -> str:
-        return repr(self.columns())
-
-
-def _timestamp(count: int, unit: str, zone: Any) -> Any:
-    zero = datetime.datetime(1970, 1, 1, tzinfo=datetime.timezone.utc if zone else None)
-    return zero + _timedelta(count, unit)
-
-
-def _timedelta(count: int, unit: str) -> datetime.timedelta:
-    return datetime.timedelta(microseconds=count * _MICROSECONDS[unit])
 
 
 def _error_by_name(module: str, name: str, _: Any, args: Any, attributes: Any, chain: Any = None) -> Any:
@@ -196,14 +126,14 @@ _BUILDERS: dict[str, Callable[..., Any]] = {
     "pymw_worker.raised.build": _error_by_class,
     "pymw_worker.raised.build_by_name": _error_by_name,
     "pymw_worker.tables.categorical": Column,
-    "pymw_worker.tables.frame": Table,
+    "pymw_worker.tables.frame": Frame,
     "pymw_worker.tables.index": Column,
     "pymw_worker.tables.missing": lambda _: None,
-    "pymw_worker.tables.multi_index": _Levels,
-    "pymw_worker.tables.range_index": _Range,
-    "pymw_worker.tables.series": Column,
-    "pymw_worker.tables.timedelta": _timedelta,
-    "pymw_worker.tables.timestamp": _timestamp,
+    "pymw_worker.tables.multi_index": saved_tables.Levels,
+    "pymw_worker.tables.range_index": saved_tables.Range,
+    "pymw_worker.tables.series": Series,
+    "pymw_worker.tables.timedelta": saved_tables.timedelta,
+    "pymw_worker.tables.timestamp": saved_tables.timestamp,
 }
 
 
@@ -219,7 +149,7 @@ class Writer:
         self._count(1)
         if depth > _DEEPEST:
             raise NotPlain("it has too many parts, or contains itself")
-        value = _without_numpy(value)
+        value = simplified(value)
         kind = type(value)
         if value is None or kind is bool:
             return value
@@ -233,10 +163,10 @@ class Writer:
             return value if math.isfinite(value) else str(value)
         if kind in (list, tuple):
             return [self.json(each, depth + 1) for each in value]
-        if isinstance(value, Table):
-            value = value.columns()
+        if isinstance(value, Frame):
+            value = value.content()
         if isinstance(value, dict):
-            return {self._key(key, depth): self.json(each, depth + 1) for key, each in value.items()}
+            return {self.key(key, depth): self.json(each, depth + 1) for key, each in value.items()}
         self.plain = False
         return self._special(value, depth)
 
@@ -246,7 +176,8 @@ class Writer:
         if self._left < 0:
             raise NotPlain("it has too many parts, or contains itself")
 
-    def _key(self, key: Any, depth: int) -> str:
+    def key(self, key: Any, depth: int = 0) -> str:
+        """Return the text of a dictionary's key. Raises NotPlain."""
         if isinstance(key, str):
             self._count(len(key) // _TEXT)
             return key
@@ -274,6 +205,8 @@ class Writer:
             return self._object(value, depth)
         if isinstance(value, NamedThing):
             return {"name": value.shown}
+        if isinstance(value, Series):
+            return self.json(value.content(), depth + 1)
         if isinstance(value, Column) or (hasattr(value, "tolist") and type(value).__module__ == "numpy"):
             listed = value.tolist()
             # Numbers without a Python type stay unchanged.
@@ -289,6 +222,11 @@ class Writer:
             if parts:
                 description[name] = self.json(parts, depth + 1)
         return description
+
+
+def simplified(value: Any) -> Any:
+    """Return Python's own number or string for one of numpy, and a plain form for an object of pandas."""
+    return pandas_pickles.rebuilt(value) if isinstance(value, StandIn | NamedThing) else _without_numpy(value)
 
 
 def _without_numpy(value: Any) -> Any:

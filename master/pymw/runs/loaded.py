@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import threading
 import weakref
-from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from os import PathLike
 from pathlib import Path
@@ -15,7 +14,7 @@ from pymw_packager.plurals import counted
 from pymw import results
 from pymw.errors import TRUSTED_ADVICE, RunError, UntrustedResult
 from pymw.files import parcels
-from pymw.runs import json_values, record, run_folder, store
+from pymw.runs import flat_table, json_values, record, run_folder, store, table
 from pymw.runs.run_folder import error_context
 from pymw.runs.saved_doubts import SavedDoubts
 from pymw.tasks import ending, wrong_values
@@ -121,13 +120,16 @@ class Run(Sequence[KeptTask]):
     def __init__(self, folder: Path, read: results.Reader, all_versions: bool) -> None:
         self.folder = folder
         self._read = read
+        self._all_versions = all_versions
         self._doubts = SavedDoubts()
         self._lock = threading.Lock()
         self._connection = store.open_to_read(self.folder)
         weakref.finalize(self, self._connection.close)
         self._last = 0, Ending(ending.LOST)  # number and ending of the last task that was read
         with error_context(self.folder, "read"):
-            self.versions = _versions(self._connection.execute("SELECT id, name FROM functions ORDER BY id"))
+            self.versions = table.versions(
+                self._connection.execute("SELECT id, name FROM functions ORDER BY id")
+            )
             tasks = _TASKS.format(tasks="tasks" if all_versions else "newest")
             self._tasks = [KeptTask(self, row) for row in self._connection.execute(tasks)]
 
@@ -151,13 +153,18 @@ class Run(Sequence[KeptTask]):
                 return task
         raise RunError(f"the run {self.folder} has no task {number}")
 
-    def to_pandas(self) -> Any:
+    def to_pandas(self, *, flat: bool = False) -> Any:
         """Return a pandas.DataFrame with a row for each task.
 
         The index has the tasks' numbers. The first columns are the arguments: arg1, arg2 and so on, and
         keyword arguments under their names. Then come value, error (a string), state, function, stdout, host,
         elapsed and finished.
+
+        With `flat`, return the table that `pymw export` would write as CSV now, without its apostrophes: a
+        row for each call, its parameters under their names, and a column for each key of a returned dict.
         """
+        if flat:
+            return flat_table.data_frame(table.Table(self.folder, all_versions=self._all_versions))
         import pandas  # type: ignore[import-untyped]  # noqa: PLC0415  the user's own
 
         rows = []
@@ -224,16 +231,6 @@ class Run(Sequence[KeptTask]):
     def _row(self, query: str, number: int) -> Any:
         with self._lock, error_context(self.folder, "read"):
             return self._connection.execute(query, (number,)).fetchone()
-
-
-def _versions(functions: Iterable[tuple[int, str]]) -> dict[int, int]:
-    """Return the functions' versions by id: their positions among those of the same name."""
-    counts: Counter[str] = Counter()
-    versions = {}
-    for number, name in functions:
-        counts[name] += 1
-        versions[number] = counts[name]
-    return versions
 
 
 def load_run(

@@ -18,7 +18,7 @@ import json
 import logging
 import threading
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import replace
 from os import PathLike
@@ -43,6 +43,7 @@ from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.large_data import blobs
 from pymw.programs.user_function import PackedCall
 from pymw.runs import (
+    descriptions,
     earlier_keys,
     live_account,
     own_bundles,
@@ -119,6 +120,7 @@ class RunDispatcher(Dispatcher):
         self._naming = threading.Lock()
         self._keys: FunctionKeys | None = None
         self._known: dict[bytes, tuple[bytes, int]] = {}  # functions that this program has called
+        self._joblib_parameters = descriptions.JoblibParameters()
         self._new_names: set[str] = set()  # of those that the run did not have
         self._recorder = Recorder(self._store, self.settle, self._give_up)
         self._keep_origin(interface)
@@ -149,6 +151,11 @@ class RunDispatcher(Dispatcher):
 
     def keep_text(self, name: str, text: str) -> None:
         self._store.set(name, text)
+
+    def note_joblib_functions(self, functions: Iterable[Any]) -> None:
+        with self._naming:
+            if rows := self._joblib_parameters.new_rows(functions, self._store.next_number):
+                self._recorder.write(*((Change.SETTING, row) for row in rows))
 
     def keep_doubt(self, record: TaskRecord, message: str) -> None:
         self._store.add_to_fact(record.number, log_facts.DOUBTS, message)
@@ -233,6 +240,7 @@ class RunDispatcher(Dispatcher):
                 own_bundles.note(self._store, numbers[key], bundle)
                 data = bundle.self_contained()
                 rows.append((Change.CODE, (numbers[key], data, json.dumps(options.to_keep()))))
+        rows.append((Change.SETTING, descriptions.row_of(numbers[key], bundle)))
         if source is not None:
             rows.append((Change.SOURCE, (source, numbers[key], bundle.python)))
         if options.place:

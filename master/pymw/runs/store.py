@@ -15,7 +15,7 @@ Users may read the database with other tools, so its tables are a format:
     sources    a key of a function's text, by which another Python finds its results
     jobs       the terms that a project's job was made with, by the name in its tasks' handles
     checkpoints  the identifier of an unfinished call with the option shared_disk, by its task's key
-    settings   texts by name, such as the workers' hash seed and how the interface was made
+    settings   texts by name, such as the workers' hash seed, how the interface was made, and descriptions.py
 """
 
 from __future__ import annotations
@@ -114,6 +114,7 @@ class Change(Enum):
     CODE = "INSERT OR IGNORE INTO code (function, bundle, options) VALUES (?, ?, ?)"
     USE = "INSERT OR REPLACE INTO uses (function, program) VALUES (?, ?)"
     SOURCE = "INSERT OR IGNORE INTO sources (source, function, python) VALUES (?, ?, ?)"  # by lasting key
+    SETTING = "INSERT OR REPLACE INTO settings (name, value) VALUES (?, ?)"
     NEW = """INSERT INTO tasks (number, key, function, state, attempts, submitted, arguments)
         VALUES (?, ?, ?, ?, ?, ?, ?)"""
     AGAIN = f"UPDATE tasks SET state = {WAITING} WHERE number = ? AND state = {FAILED}"

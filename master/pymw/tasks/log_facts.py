@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 
 # The project states these about the computer, as far as it knows them.
 HOST = "host"  # its number
@@ -10,6 +10,7 @@ PLATFORM = "boinc-platform"  # of the app version: a 64-bit computer may have ru
 JOIN_SCRIPT = "join-script"  # present if such a script has started it
 PROCESSORS = "processors"
 FPOPS = "fpops"
+QUORUM = "quorum"  # the numbers of all computers whose results have agreed, if there are several
 
 # The program adds these for a run.
 MODULES = "modules"  # that the task may have imported by name, with their checksums
@@ -20,7 +21,7 @@ OUTPUT_FILES = "output-files"
 OUTPUT_FOLDER = "output-folder"
 CHANGED_INPUT = "changed_input"  # a file that has changed while the task waited or ran
 
-_OF_PROJECT = {HOST, PLATFORM, JOIN_SCRIPT, PROCESSORS, FPOPS}
+_OF_PROJECT = {HOST, PLATFORM, JOIN_SCRIPT, PROCESSORS, FPOPS, QUORUM}
 _RESERVED = _OF_PROJECT | {MODULES, DOUBTS, WRONG, DRAWS, OUTPUT_FILES, OUTPUT_FOLDER, CHANGED_INPUT}
 
 
@@ -28,6 +29,12 @@ def of_computer(host: int | str, platform: str, is_scripts: bool) -> dict[str, s
     """Return the facts that a project has stated about a computer, without those that are empty."""
     facts = {HOST: str(host), PLATFORM: platform, JOIN_SCRIPT: "yes" if is_scripts else ""}
     return {name: fact for name, fact in facts.items() if fact}
+
+
+def of_quorum(hosts: Iterable[int | str]) -> dict[str, str]:
+    """Return the fact about the computers whose results have agreed; none for a single one."""
+    numbers = list(map(str, hosts))
+    return {QUORUM: " ".join(numbers)} if len(numbers) > 1 else {}
 
 
 def joined(logged: Mapping[str, str], known: dict[str, str]) -> dict[str, str]:

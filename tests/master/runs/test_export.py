@@ -23,7 +23,8 @@ import cloudpickle
 import pytest
 from pymw.interfaces.pool import returned
 from pymw.runs import json_values
-from pymw.runs.export import Export
+from pymw.runs.export import json_lines
+from pymw.runs.table import Table
 from pymw_worker.pickling import values
 
 from tests.master.runs.conftest import MakeMaster
@@ -140,8 +141,8 @@ def test_tables_are_exported_with_or_without_pandas() -> None:
     ]
     shown = json.loads(json.dumps(json_values.Writer().json(json_values.load(values.dumps(value)))))
     assert shown == [
-        {"a": ["x", None], "b": [1.5, 2.0], "c": [1, None], "3": ["é", "b"]},
-        [1.5, 2.0],
+        {"index": [["a", 1], ["a", 2]], "a": ["x", None], "b": [1.5, 2.0], "c": [1, None], "3": ["é", "b"]},
+        {"index": [["a", 1], ["a", 2]], "values": [1.5, 2.0]},
         [["a", 1], ["a", 2]],
         [0, 1],
         ["2019-12-31T15:00:00.000000", "2020-12-31T15:00:00.000000"],
@@ -239,7 +240,7 @@ def test_arguments_that_are_numbers_of_numpy_are_numbers(master: MakeMaster, run
     with master() as each:
         each.submit(dict, rate=rate, nested=nested, day=day).exception()
         each.submit(abs, rate).result()
-    first, second = map(json.loads, Export(run).lines())
+    first, second = map(json.loads, json_lines(Table(run)))
     assert first["kwargs"] == {"rate": 0.55, "nested": {"n": 2, "0.5": [0.5, True, "a"]}, "day": repr(day)}
     assert second["args"] == [0.55]
 
@@ -250,8 +251,8 @@ def test_an_export_has_all_facts_of_each_task(master: MakeMaster, run: Path) -> 
         bad = each.submit(give, 2, name="fail")
         bad.exception()
         good.result()
-    export = Export(run)
-    first, second = map(json.loads, export.lines())
+    export = Table(run)
+    first, second = map(json.loads, json_lines(export))
     assert (first["task"], first["function"], first["state"]) == (1, "give", "finished")
     assert first["args"] == [f"{__name__}.Point(x=1, y=2)"]
     assert first["kwargs"] == {"name": "one"}
@@ -268,7 +269,7 @@ def test_an_export_has_all_facts_of_each_task(master: MakeMaster, run: Path) -> 
         "message": "not 2",
         "traceback": "Traceback: of the worker",
     }
-    assert [json.loads(line)["task"] for line in Export(run, only_failed=True).lines()] == [2]
+    assert [json.loads(line)["task"] for line in json_lines(Table(run, only_failed=True))] == [2]
     assert export.unreadable == 0
 
 
@@ -282,7 +283,7 @@ def test_an_export_says_when_a_task_that_had_to_wait_started(master: MakeMaster,
     with master(Threads(workers=1, ahead=1)) as each:
         futures = [each.submit(nap) for _ in range(5)]
         *_, (_, previous_end), (own_beginning, _) = [future.result() for future in futures]
-    *_, last = map(json.loads, Export(run).lines())
+    *_, last = map(json.loads, json_lines(Table(run)))
     started = datetime.datetime.fromisoformat(last["started"]).timestamp()
     assert previous_end - 0.001 <= started <= own_beginning + 0.001
 
@@ -292,7 +293,7 @@ def test_an_export_needs_little_memory(master: MakeMaster, run: Path) -> None:
         assert sum(each.map(len, [bytes([x % 256]) * 20_000 for x in range(2_000)])) == 40_000_000
     tracemalloc.start()
     try:
-        assert sum(1 for _ in Export(run).lines()) == 2_000
+        assert sum(1 for _ in json_lines(Table(run))) == 2_000
         assert tracemalloc.get_traced_memory()[1] < 10_000_000
     finally:
         tracemalloc.stop()
@@ -301,7 +302,7 @@ def test_an_export_needs_little_memory(master: MakeMaster, run: Path) -> None:
 def test_an_export_continues_while_a_program_writes(master: MakeMaster, run: Path) -> None:
     with master() as each:
         assert list(each.map(give, range(500))) == list(range(500))
-        lines = Export(run).lines()
+        lines = json_lines(Table(run))
         found = [json.loads(next(lines))]
         assert list(each.map(give, range(1000))) == list(range(1000))
         found += map(json.loads, lines)

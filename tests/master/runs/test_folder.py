@@ -17,7 +17,8 @@ import pytest
 from pymw import Master
 from pymw.errors import RunError
 from pymw.runs import run_folder
-from pymw.runs.export import Export
+from pymw.runs.export import json_lines
+from pymw.runs.table import Table
 
 from tests.master.runs.conftest import MakeMaster
 from tests.master.runs.threads import Threads
@@ -197,14 +198,14 @@ def test_a_folder_without_permission_is_reported(forbidden: Path) -> None:
 
 
 def test_another_user_s_run_can_be_read(forbidden: Path) -> None:
-    assert [json.loads(line)["value"] for line in Export(forbidden / "sweep").lines()] == [9]
+    assert [json.loads(line)["value"] for line in json_lines(Table(forbidden / "sweep"))] == [9]
 
 
 def test_a_run_that_was_ended_at_once_is_empty(run: Path) -> None:
     run.mkdir()
     (run / run_folder.DATABASE).touch()
     with pytest.raises(RunError, match="is empty"):
-        Export(run)
+        Table(run)
 
 
 def test_the_owner_s_start_time_is_reported(run: Path) -> None:

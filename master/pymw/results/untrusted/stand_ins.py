@@ -70,7 +70,8 @@ class StandIn:
 
     def complete(self, state: Any) -> None:
         """Add attributes as a pickle has them: a dictionary, or of a class with slots a pair of two."""
-        has_slots = type(state) is tuple and len(state) == 2
+        is_pair = type(state) is tuple and len(state) == 2
+        has_slots = is_pair and any(each is None or isinstance(each, dict) for each in state)
         parts = state if has_slots else (state,)
         for each in parts:
             if isinstance(each, dict):

@@ -1,0 +1,180 @@
+"""Saves what a table of a run must say about its functions, and only the program knows.
+
+Descriptions are JSON in the run's settings. They count for no key, and runs of earlier releases lack them:
+
+    description of function ID      the fields of a Description
+    parameters from NUMBER of NAME  the parameters of a function that joblib calls, from this task on
+"""
+
+from __future__ import annotations
+
+import bisect
+import inspect
+import json
+import sqlite3
+from collections import defaultdict
+from collections.abc import Iterable
+from functools import partial
+from types import FunctionType
+from typing import Any, NamedTuple
+
+from pymw_packager.parsing import undisturbed
+
+from pymw.programs import notices
+from pymw.programs.bundles import partials
+from pymw.programs.bundles.several_calls import SeveralCalls
+from pymw.programs.code_bundle import CodeBundle
+from pymw.programs.graph.program import name_of, without_partials
+from pymw.programs.graph.variables import CALLED, INITIALIZER_MODULE
+from pymw.runs import small_values, store
+
+_OF_FUNCTION = "description of function "
+_OF_JOBLIB = "parameters from "
+_BY_POSITION = (inspect.Parameter.POSITIONAL_ONLY, inspect.Parameter.POSITIONAL_OR_KEYWORD)
+
+
+class Description(NamedTuple):
+    """A version of a function.
+
+    Attributes:
+        name: The name by which people know it: `fit` for partial(fit, n=3).
+        makes_calls: Whether its tasks are chunks; None if that is unknown.
+        parameters: The names of a call's arguments by position.
+        bound: The arguments of its partial, by name.
+        variables: The small global variables that it reads, by name.
+    """
+
+    name: str
+    makes_calls: bool | None = None
+    parameters: tuple[str, ...] = ()
+    bound: dict[str, Any] = {}  # noqa: RUF012  never changed
+    variables: dict[str, Any] = {}  # noqa: RUF012
+
+
+def row_of(number: int, bundle: CodeBundle) -> store.Row:
+    """Return the setting that describes the function with this number."""
+    try:
+        description = _describe(bundle)
+    except Exception:  # for example from the attributes of a proxy: a table must never stop a program
+        description = Description(bundle.entry, bundle.makes_calls)
+    return f"{_OF_FUNCTION}{number}", json.dumps(description._asdict())
+
+
+def _describe(bundle: CodeBundle) -> Description:
+    function, args, keywords = _taken_apart(bundle.function)
+    parameters = _parameters(function)
+    bound = named(parameters, args) | keywords
+    small = small_values.of(bound)
+    variables = small_values.of(_variables(bundle))
+    secrets = small_values.secrets_among({f"{name}=": each for name, each in small.items()} | variables)
+    return Description(
+        bundle.entry if function is None else name_of(function),
+        bundle.makes_calls,
+        parameters[len(args) :],
+        {
+            name: small.get(name, f"<{type(value).__name__}>")
+            for name, value in bound.items()
+            if f"{name}=" not in secrets
+        },
+        {
+            name: each
+            for name, each in variables.items()
+            if not (name in secrets or notices.names_secret(name))
+        },
+    )
+
+
+def _taken_apart(function: Any) -> tuple[Any, tuple[Any, ...], dict[str, Any]]:
+    """Return the user's function inside PyMW's wrappers and partials, and the arguments that these bind."""
+    args: tuple[Any, ...] = ()
+    keywords: dict[str, Any] = {}
+    while True:
+        if isinstance(function, SeveralCalls):
+            function = function.function
+        elif type(function) is FunctionType and function in partials.wrapped:
+            function = partials.wrapped[function]
+        elif isinstance(function, partial):
+            function, args, keywords = function.func, function.args + args, function.keywords | keywords
+        else:
+            return function, args, keywords
+
+
+def _parameters(function: Any) -> tuple[str, ...]:
+    try:
+        signature = undisturbed(inspect.signature, function)  # it parses those of compiled functions
+    except Exception:  # many compiled functions have none
+        return ()
+    return tuple(name for name, each in signature.parameters.items() if each.kind in _BY_POSITION)
+
+
+def _variables(bundle: CodeBundle) -> dict[str, Any]:
+    """Return the globals that count for the function's key: so all its tasks have had these values."""
+    if bundle.program is None:
+        return {}
+    readable = bundle.program.snapshot.variables.readable
+    return {
+        variable.display_name(): value
+        for variable, value in bundle.program.sent.items()
+        if variable in readable and variable != CALLED and not variable.path
+        if not variable.module.startswith(INITIALIZER_MODULE)
+    }
+
+
+def named(parameters: tuple[str, ...], args: Iterable[Any], skipped: int = 0) -> dict[str, Any]:
+    """Return arguments by their names, or else as arg1, arg2 and so on, after `skipped` such names."""
+    return {
+        parameters[position] if position < len(parameters) else f"arg{skipped + position + 1}": value
+        for position, value in enumerate(args)
+    }
+
+
+class JoblibParameters:
+    """Notices the parameters of the functions in joblib's batches, which are arguments of their tasks."""
+
+    def __init__(self) -> None:
+        self._last: dict[str, tuple[str, ...]] = {}  # by the function's name
+
+    def new_rows(self, functions: Iterable[Any], next_task: int) -> list[store.Row]:
+        """Return the settings for the functions of a batch that is about to be submitted."""
+        found: dict[str, tuple[str, ...]] = {}
+        for each in {id(function): function for function in functions}.values():
+            function = without_partials(getattr(each, "function", each))  # scikit-learn wraps its functions
+            name, parameters = name_of(function), _parameters(function)
+            # Two lambdas have the same name, and wrong parameters are worse than none.
+            found[name] = parameters if found.get(name, parameters) == parameters else ()
+        new = {name: parameters for name, parameters in found.items() if self._last.get(name) != parameters}
+        self._last.update(new)
+        return [
+            (store.sqlite_text(f"{_OF_JOBLIB}{next_task} of {name}"), json.dumps(parameters))
+            for name, parameters in new.items()
+        ]
+
+
+class Descriptions:
+    """The descriptions that a run has."""
+
+    def __init__(self, connection: sqlite3.Connection) -> None:
+        """Read them all. Raises sqlite3.Error."""
+        self._of_functions: dict[int, Description] = {}
+        self._of_joblib: defaultdict[str, list[tuple[int, tuple[str, ...]]]] = defaultdict(list)
+        query = "SELECT name, value FROM settings WHERE name LIKE ? ORDER BY rowid"
+        for setting, text in connection.execute(query, (f"{_OF_FUNCTION}%",)):
+            fields = json.loads(text)
+            description = Description(*(fields[name] for name in Description._fields))
+            self._of_functions[int(setting.removeprefix(_OF_FUNCTION))] = description
+        for setting, text in connection.execute(query, (f"{_OF_JOBLIB}%",)):
+            first, _, name = setting.removeprefix(_OF_JOBLIB).partition(" of ")
+            periods = self._of_joblib[name]
+            while periods and periods[-1][0] >= int(first):  # the numbers of removed tasks are used again
+                periods.pop()
+            periods.append((int(first), tuple(json.loads(text))))
+
+    def of(self, function: int, entry: str) -> Description:
+        """Return the description of a function, given its number and its name in the run."""
+        return self._of_functions.get(function) or Description(entry)
+
+    def of_joblib(self, name: str, task: int) -> tuple[str, ...]:
+        """Return the parameters of a function that joblib has called in a task."""
+        periods = self._of_joblib.get(name, [])
+        count = bisect.bisect_right(periods, task, key=lambda period: period[0])
+        return periods[count - 1][1] if count else ()

@@ -56,7 +56,7 @@ _USES.update({"lexists": _ASK, "lstat": _ASK, "access": _ASK})
 _USES.update({"listdir": _LIST, "scandir": _LIST, "remove": _REMOVE, "unlink": _REMOVE, "rmdir": _REMOVE})
 # These only pass on their caller's question.
 _HELPERS = ("os", "genericpath", "posixpath", "ntpath", "pathlib", "glob", "codecs", "configparser", "gzip")
-_RENAMING = "pymw_worker.system.durable"  # it passes on the renames of parcels.py
+_RENAMING = "pymw_worker.system.durable"  # it passes on the renames and removals of parcels.py
 _LINK = (0, "link")  # the state of each symbolic link
 # These call the functions for files on behalf of PyMW, except for the wrapper that takes the task's place.
 _REDIRECTING = (
@@ -600,7 +600,7 @@ def _callers():
 def _asker():
     """Return the first of the _callers that does not only pass on a question."""
     for module, function in _callers():
-        if module.split(".")[0] not in _HELPERS and not (module == _RENAMING and function.endswith("rename")):
+        if module.split(".")[0] not in _HELPERS and module != _RENAMING:
             return module, function
     return "", ""
 

@@ -2,6 +2,8 @@
 
 import multiprocessing
 import random
+import subprocess
+import sys
 from contextlib import closing
 
 import numpy as np
@@ -134,6 +136,28 @@ def test_left_files_raise_until_the_option_outputs_says_what_they_are(tmp_path, 
     assert "result.txt" not in caplog.text
     with pymw.Master("generic", max_workers=1, outputs="*.csv") as master:
         assert master.submit(call).result(SOON) == 3
+
+
+WITH_INITIALIZER = """
+import logging, pymw
+def prepare():
+    open("model", "w").write("1")
+def call(_):
+    logging.FileHandler("a.log")
+    return open("model").read()
+interface = pymw.GenericInterface(1)
+interface.job_seconds = 60  # the calls share jobs
+with pymw.Pool(1, prepare, interface=interface) as pool:
+    assert pool.map(call, range(12)) == ["1"] * 12
+"""
+
+
+@pytest.mark.slow
+def test_no_call_of_a_job_raises_for_a_log_or_an_initializer_s_file(tmp_path):
+    (tmp_path / "main.py").write_text(WITH_INITIALIZER)
+    command = [sys.executable, "main.py"]
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=SOON, check=False)
+    assert done.returncode == 0, done.stderr
 
 
 def test_scratch_files_change_neither_keys_nor_groups():

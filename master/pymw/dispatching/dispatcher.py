@@ -523,7 +523,8 @@ class Dispatcher(Owner):
         self, task: Task, end: Ending, findings: Findings | None, report: FileReport, needed: list[Path]
     ) -> list[Reason]:
         """Return why a task's files fail it, or those of the calls that share its job."""
-        reasons = self._differences.reasons(task, end, report, needed) if report else []
+        incidental = findings.incidental if findings is not None else ()
+        reasons = self._differences.reasons(task, end, report, needed, incidental) if report else []
         if findings is None:
             return reasons
         causes = {reason.cause for reason in reasons}

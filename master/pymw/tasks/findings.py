@@ -11,7 +11,7 @@ from collections import deque
 from collections.abc import Iterable
 from contextlib import suppress
 
-from pymw_worker.files import file_watch
+from pymw_worker.files import evidence, file_watch
 from pymw_worker.task_process import call_checks, findings
 
 from pymw.tasks.reasons import Reason
@@ -25,6 +25,7 @@ _MOST_LINES = 50_000  # after which a job's later logs add none: a volunteer can
 # A name in a finding can only be that of a variable, or a few words.
 _NAME = re.compile(r"[\w.<>]{1,100}|an argument|the function")
 _LOADED = f"{call_checks.REPORT}{call_checks.LOADED_MODULE} "
+_INCIDENTAL = f"{file_watch.LINE}{evidence.INCIDENTAL} 0 "
 # Bundles of PyMW 1.7.0 and earlier print only this line. It stays in stderr, because it has the reason.
 _REFUSED_SETTING = re.compile(
     r"pymw worker: the program's setting ([\w.]{1,100}).{0,500}? does not hold here"
@@ -42,6 +43,7 @@ class Findings:
         proven: The finding and the name of those that fail a call. Each call that ends from now on gets them:
             the calls of a job share their checks.
         of_files: The same for the reasons in the report about its files, which only one call reads.
+        incidental: The files that the job may leave. Each call's facts name all that it has left.
     """
 
     def __init__(self, lines: Iterable[str] = ()) -> None:
@@ -49,6 +51,7 @@ class Findings:
         self.modules = ""
         self.proven: list[tuple[str, str]] = []
         self.of_files: list[Reason] = []
+        self.incidental: frozenset[str] = frozenset()
         self._untaken = deque[str]()
         self.add(lines)
 
@@ -60,6 +63,8 @@ class Findings:
         self.lines.update(new)
         proven = [(match[1], match[2]) for match in map(_PROVEN.match, new) if match]
         self.proven = [*self.proven, *proven][:_MOST_PROVEN]
+        if incidental := [line for line in new if line.startswith(_INCIDENTAL)]:
+            self.incidental |= {line.removeprefix(_INCIDENTAL).rstrip("\r\n") for line in incidental}
         self._untaken.append("".join(new))
         if loaded := [line.removeprefix(_LOADED).rstrip() for line in new if line.startswith(_LOADED)]:
             self.modules = " ".join([self.modules, *sorted(loaded)]).lstrip()

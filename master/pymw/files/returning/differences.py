@@ -138,8 +138,10 @@ class Differences:
         is_apart = self._workers.have_own_folders or bool(options.files or options.outputs)
         return is_apart and not options.reads_originals
 
-    def reasons(self, task: Task, end: Ending, report: FileReport, needed: list[Path]) -> list[Reason]:
-        """Return why the files of a task fail it, if it has returned a value."""
+    def reasons(
+        self, task: Task, end: Ending, report: FileReport, needed: list[Path], incidental: Container[str]
+    ) -> list[Reason]:
+        """Return why the files of a task fail it. It may leave the `incidental` ones."""
         if end.status not in (ending.VALUE, ending.EXCEPTION) or not self._has_own_folder(task):
             return []
         reasons = [Reason(Cause.LOOKUP, message) for message in _caught_refusals(report)]
@@ -150,19 +152,22 @@ class Differences:
                 message = sentence(f"{task.work.name} {verb} ", list(map(_shown, needed)), after)
                 reasons.append(Reason(Cause.LOOKUP, message))
         with suppress(OSError, ValueError):
-            reasons += [Reason(Cause.LEFT_FILES, text) for text in self._lost(task, end, report, needed)]
+            lost = self._lost(task, end, report, needed, incidental)
+            reasons += [Reason(Cause.LEFT_FILES, message) for message in lost]
         return reasons
 
-    def _lost(self, task: Task, end: Ending, report: FileReport, needed: list[Path]) -> Iterator[str]:
+    def _lost(
+        self, task: Task, end: Ending, report: FileReport, needed: list[Path], incidental: Container[str]
+    ) -> Iterator[str]:
         """Yield the messages about the files that a task has written, and that nothing brings back."""
         if has_chosen_outputs(task) or isinstance(task.work.function, Command) or task._is_script:
             return
         wrote = f"{task.work.name} wrote "
         written = list(dict.fromkeys([*report.written, *report.of_kind(evidence.LEFT)]))
         left = _left_behind(written, _wanted(task, end, written), needed)
-        if left := lost_work.among(left, report):
+        if left := lost_work.among(left, incidental):
             yield sentence(wrote, left, self._about_left(task, report, left)) + _IF_SCRATCH
-        if unsent := lost_work.among(list(report.of_kind(file_watch.UNSENT)), report):
+        if unsent := lost_work.among(list(report.of_kind(file_watch.UNSENT)), incidental):
             yield sentence(wrote, unsent, _DID_NOT_COME_BACK)
 
     def _other_way(self, task: Task, end: Ending) -> str:

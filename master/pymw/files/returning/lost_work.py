@@ -7,11 +7,10 @@ joblib.Memory("cache").cache(fit)(seed)         # but not this one
 from __future__ import annotations
 
 import re
+from collections.abc import Container
 from pathlib import PurePosixPath
 
 from pymw_worker.files import evidence
-
-from pymw.files.returning.file_report import FileReport
 
 # Hidden files, the names of `tempfile`, those of locks and unfinished writes, and SQLite's working files.
 _TEMPORARY = re.compile(
@@ -19,9 +18,8 @@ _TEMPORARY = re.compile(
 )
 
 
-def among(names: list[str], report: FileReport) -> list[str]:
+def among(names: list[str], incidental: Container[str]) -> list[str]:
     """Return the names that may have results: no empty directories, temporary files, logs or caches."""
-    incidental = report.of_kind(evidence.INCIDENTAL)
     return [name for name in names if name not in incidental and _may_have_results(name)]
 
 

@@ -276,7 +276,7 @@ def retries(trip: Trip) -> None:
     assert trip.counts == [1, 2, 1, 1]
 
 
-@promise("what-travels.md#warnings-from-tasks")
+@promise("what-travels.md#warnings-from-tasks", unless=(limits.IS_NOT_CHECKED,))
 def doubts(trip: Trip) -> None:
     trip.run("""
         import random, warnings

@@ -207,6 +207,43 @@ def test_no_cache_keeps_what_a_dropped_call_has_put_in(tmp_path, cache):
     )
 
 
+MEMO = """
+import functools
+SIZES = {}
+def in_dictionary(table): return SIZES.setdefault(0, len(table))
+def in_new_name(table):
+    global SIZE
+    if "SIZE" not in globals(): SIZE = len(table)
+    return SIZE
+class Measure:  # all are equal
+    def __init__(self, table): self.table = table
+    def __hash__(self): return 0
+    def __eq__(self, other): return True
+    @functools.cache
+    def size(self): return len(self.table)
+"""
+# Its comparison is slow, so that calls wait however busy the computer is.
+IN_POOL = """
+class Slow(complex):
+    def __reduce_ex__(self, protocol): return time.sleep(0.05) or (Slow, ())
+LINKS[0].append(Slow())
+with pymw.Pool(2) as pool:
+    print(json.dumps([pool.map(call, range(8), chunksize=8), 0]))
+"""
+
+
+@pytest.mark.slow
+def test_a_pools_modules_keep_nothing_of_a_dropped_call(tmp_path):
+    write(tmp_path, {"memo.py": MEMO})
+    text = """
+import memo
+def call(n):
+    begin(n)
+    if n == 5: return memo.in_dictionary(LINKS), memo.in_new_name(LINKS), memo.Measure(LINKS).size()
+"""
+    assert calls_of(tmp_path, text + IN_POOL)[0][5] == RIGHT[:3]
+
+
 @pytest.mark.slow
 @on_linux
 def test_tasks_that_are_shorter_than_a_comparison_still_come_to_share_one(tmp_path):

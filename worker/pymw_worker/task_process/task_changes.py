@@ -63,6 +63,9 @@ class Plan(object):
         called: If a call could change the called object: the number of its group, the variables to watch
             instead of copying it, or none if it must be copied, and whether it is known to be large.
         copy_sizes: For each group that may be loaded again: its number, and the bytes of a copy.
+        guarded_groups: Further `groups`, of imported modules. They are watched only if calls may be dropped,
+            whose changes must not stay.
+        guarded_owners: The same for `owners`.
     """
 
     def __init__(
@@ -77,6 +80,8 @@ class Plan(object):
         restores_process,
         called,
         copy_sizes,
+        guarded_groups,
+        guarded_owners,
     ):
         self.groups = groups
         self.mapped = mapped
@@ -88,6 +93,8 @@ class Plan(object):
         self.restores_process = restores_process
         self.called = called
         self.copy_sizes = copy_sizes
+        self.guarded_groups = guarded_groups
+        self.guarded_owners = guarded_owners
 
 
 class TaskChanges(object):
@@ -113,7 +120,8 @@ class TaskChanges(object):
         self._is_noted = False  # whether the following lists are up to date
         self._bindings = []
         self._small, self._large, self._large_kept = [], [], []  # the WatchedGroups with contents
-        self._owners = []  # those of the plan that this process has
+        self._wanted_owners = list(plan.owners)
+        self._owners = []  # those of them that this process has
         self._namespaces = []  # their dictionaries
         self._names = []  # in these, before the call
         self._lengths = []  # of these
@@ -123,6 +131,8 @@ class TaskChanges(object):
         self._cached_functions = [obj for obj in state.named.values() if hasattr(type(obj), "cache_info")]
         self._cached_by_initializer = 0  # values of functools.cache
         self._waiting = None  # until there are large contents
+        self._only_for_waiting = []  # the WatchedGroups of the plan's guarded groups
+        self._module_caches = None  # a ModuleCaches, once calls may wait
         self._began = time.time()
         self._seconds = 0.0  # for contents whose changes stay
         self._old_copies = {}  # by group
@@ -239,8 +249,9 @@ class TaskChanges(object):
         self._find_namespaces()
         noted = []
         for watched in self._watched:
+            is_rough = self._is_of_pool(watched) or watched in self._only_for_waiting
             try:
-                watched.note(self._state, self._own_modules, self._has_time(), self._is_of_pool(watched))
+                watched.note(self._state, self._own_modules, self._has_time(), is_rough)
             except LookupError:  # this computer cannot import the module
                 continue
             noted.append(watched)
@@ -250,16 +261,31 @@ class TaskChanges(object):
         self._sort_by_size(with_contents)
         self._is_noted = len(with_contents) == len(noted)
         self._seconds += time.time() - began
+        if self._large and self._waiting is None:
+            self._allow_waiting()
+            self._prepare()
 
     def _sort_by_size(self, groups):
         self._small = [watched for watched in groups if 0 < watched.contents.size <= SMALL]
         large = [watched for watched in groups if watched.contents.size > SMALL]
         self._large = list(filter(self._is_undone, large))
         self._large_kept = [watched for watched in large if watched not in self._large]
-        if self._large and self._waiting is None:
-            from pymw_worker.task_process.waiting import Waiting  # few functions need it
 
-            self._waiting = Waiting(self._changes_of_large, self._start_over, self._warn_of)
+    def _allow_waiting(self):
+        """Let calls share a comparison, and watch all that `_start_over` must undo."""
+        from pymw_worker.task_process.module_caches import ModuleCaches  # few functions need these
+        from pymw_worker.task_process.waiting import Waiting
+
+        self._waiting = Waiting(self._changes_of_large, self._start_over, self._warn_of)
+        self._module_caches = ModuleCaches(self._state.imported_names)
+        if not self._restores:  # only a called object is compared, after each call
+            return
+        self._wanted_owners.extend(self._plan.guarded_owners)
+        for number, variables, reads_large_arrays in self._plan.guarded_groups:
+            watched = watched_groups.of(self._state, number, variables, reads_large_arrays)
+            self._watched.append(watched)
+            self._only_for_waiting.append(watched)
+            self._by_variable.update(dict.fromkeys(variables, watched))
 
     def _is_undone(self, watched):
         return watched is self._called or (self._restores and not watched.is_imported)
@@ -272,7 +298,7 @@ class TaskChanges(object):
     def _find_namespaces(self):
         """Find where calls may define names, and watch those that other functions have defined."""
         self._owners, self._namespaces = [], []
-        for module_name, path, is_reported in self._plan.owners:
+        for module_name, path, is_reported in self._wanted_owners:
             try:
                 self._namespaces.append(self._state.namespace_of(module_name, path))
             except (LookupError, AttributeError):  # its module cannot be imported here, or it was not sent
@@ -386,6 +412,8 @@ class TaskChanges(object):
     def _changes_of_large(self):
         changes = {}
         self._add_changed_contents(self._large, changes)
+        if not changes:
+            self._module_caches.note()
         return changes
 
     def _may_wait(self, changes):
@@ -403,6 +431,7 @@ class TaskChanges(object):
                 self._undo(watched)
         for function in self._cached_functions:  # they were empty before these calls
             function.cache_clear()
+        self._module_caches.clear_changed()
         _forget_shown_warnings()
 
     def _may_have_changed(self, watched):

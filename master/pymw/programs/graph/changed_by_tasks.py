@@ -44,13 +44,17 @@ _MAX_RELOADED = 1 << 14  # bytes of a pickle that may be loaded for each call, w
 _MAPPED_WITHOUT_COPY = {"builtins", "numpy", "pandas", "pickle", "pymw", "types", "__main__"}
 _OF_PROCESS = {"chdir", "environ"}
 
+_WatchedGroup = tuple[int, tuple[tuple[object, ...], ...], bool]
+_Owner = tuple[str, OwnerPath, bool]
+
 
 class _ChosenGroups(NamedTuple):
-    """The arguments `groups`, `mapped` and `reported` of task_changes.Plan, which describes them."""
+    """The arguments `groups`, `mapped`, `reported` and `guarded_groups` of task_changes.Plan."""
 
-    watched: list[tuple[int, tuple[tuple[object, ...], ...], bool]]
+    watched: list[_WatchedGroup]
     mapped: list[int]
     reported: list[tuple[object, ...]]
+    guarded: list[_WatchedGroup]
 
 
 class _CalledGroup(NamedTuple):
@@ -72,7 +76,7 @@ def with_watch(
     rule = workers.what_stays.script
     assigned_first = {name for each in snapshot.reached.codes for name in names_of(each.code).assigned_first}
     chosen = _choose_groups(groups, snapshot, workers, assigned_first)
-    owners = _owners_to_watch(snapshot, workers)
+    owners, guarded_owners = _owners_to_watch(snapshot, workers)
     restores_process = rule.is_undone and _needs_process_restored(snapshot)
     called = _called_group(groups, snapshot, workers, is_bound)
     if rule.is_tracked:
@@ -96,6 +100,8 @@ def with_watch(
         restores_process,
         called and (called.number, called.watched, called.is_large),
         sorted(sizes.items()),
+        chosen.guarded,
+        guarded_owners,
     )
     return PickledCall(task_changes.with_plan, state, PickledCall(task_changes.Plan, *arguments))
 
@@ -145,15 +151,19 @@ def _choose_groups(
     groups: list[Group], snapshot: Snapshot, workers: Workers, assigned_first: set[str]
 ) -> _ChosenGroups:
     """Choose the groups whose changes the worker undoes, or reports."""
-    chosen = _ChosenGroups([], [], [])
+    chosen = _ChosenGroups([], [], [], [])
     for number, group in enumerate(groups):
         variables = _variables_to_watch(group, snapshot)
         is_imported = any(variable.module in snapshot.modules.imported for variable in variables)
         rule = workers.what_stays.of_variables(is_imported)
-        if not (variables and rule.needs_watching):
+        if not variables:
             continue
         has_shared_part = any(key in group.objects for key in workers.inherited)  # writing is meant to last
-        chosen.watched.append((number, tuple(map(tuple, variables)), not has_shared_part))
+        watched = (number, tuple(map(tuple, variables)), not has_shared_part)
+        if rule.needs_watching:
+            chosen.watched.append(watched)
+        elif is_imported:
+            chosen.guarded.append(watched)
         if rule.is_undone and _is_mapped(group) and _loads_quickly(group):
             chosen.mapped.append(number)
         if rule.warns:  # a task that sets a variable for itself does not read what another has left
@@ -176,14 +186,17 @@ def _is_mapped(group: Group) -> bool:
     return any(isinstance(data, Stored) for data in group.stored)
 
 
-def _owners_to_watch(snapshot: Snapshot, workers: Workers) -> list[tuple[str, OwnerPath, bool]]:
-    """Return the owners whose new names are undone or reported: module, path, and whether reported."""
-    owners = []
+def _owners_to_watch(snapshot: Snapshot, workers: Workers) -> tuple[list[_Owner], list[_Owner]]:
+    """Return the arguments `owners` and `guarded_owners` of task_changes.Plan."""
+    owners, guarded = [], []
     for module, path in sorted(_owners_of_new_names(snapshot)):
-        rule = workers.what_stays.of_variables(module in snapshot.modules.imported)
+        is_imported = module in snapshot.modules.imported
+        rule = workers.what_stays.of_variables(is_imported)
         if rule.needs_watching:
             owners.append((module, path, rule.warns))
-    return owners
+        elif is_imported:
+            guarded.append((module, path, False))
+    return owners, guarded
 
 
 def _owners_of_new_names(snapshot: Snapshot) -> set[tuple[str, OwnerPath]]:

@@ -6,6 +6,7 @@ import sys
 from pathlib import Path
 
 import pytest
+from pymw_worker.task_process import effects
 from pymw_worker.task_process.elements import Elements
 
 from tests.master.programs import write
@@ -242,6 +243,24 @@ def call(n):
     if n == 5: return memo.in_dictionary(LINKS), memo.in_new_name(LINKS), memo.Measure(LINKS).size()
 """
     assert calls_of(tmp_path, text + IN_POOL)[0][5] == RIGHT[:3]
+
+
+@pytest.mark.slow
+@on_linux
+def test_a_folder_that_a_function_of_c_makes_is_made_once(tmp_path):
+    write(tmp_path, {"native.py": "import ctypes\nmkdir = ctypes.CDLL(None).mkdir\n"})
+    text = "import native\ndef call(n): return begin(n), n == 5 and native.mkdir(b'made', 0o700)"
+    assert calls_of(tmp_path, text + IN_POOL)[0] == [[50_000, 0]] * 8
+
+
+@on_linux
+def test_a_databases_compiled_client_counts_as_an_open_channel(monkeypatch):
+    monkeypatch.setattr(effects, "_writable_descriptors", list)  # those of pytest
+    monkeypatch.setattr(effects, "_shared_mappings", lambda mappings: [])
+    monkeypatch.setattr(effects, "_mappings", lambda: ["7f00-7f01 r-xp 0 08:01 7 /lib/libm.so.6"])
+    assert not effects.has_open_channels()
+    monkeypatch.setattr(effects, "_mappings", lambda: ["7f00-7f01 r-xp 0 08:01 7 /a/libpq-e8a0.so.5"])
+    assert effects.has_open_channels()
 
 
 @pytest.mark.slow

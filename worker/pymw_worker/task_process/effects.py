@@ -6,6 +6,9 @@ There are three ways to act, and one kind of evidence for each:
     h5py.File("a.h5", "a")     # compiled code announces nothing, but the system counts its writes
     LOG.write(line)            # a buffer, a socket and shared memory show neither, but they are open
 
+The system does not count `send` or `mkdir` as a write. So it is reason for doubt that the process has loaded
+a database's compiled client, or that the program can call any function of C.
+
 Printing is no effect, because the output can be held.
 """
 
@@ -33,6 +36,9 @@ _WITHIN_PROCESS = frozenset(
 _WRITING = os.O_WRONLY | os.O_RDWR | os.O_CREAT | os.O_TRUNC
 _IS_WRITABLE = 128  # the mode 0200 of a link in /proc/self/fd
 _WITHOUT_EFFECT = ("anon_inode:[event", "/dev/null")  # eventfd and epoll only wake this process's threads
+# The beginnings of the names of libraries that talk to a database's server.
+_CLIENTS = ("libpq", "libmysql", "libmariadb", "libodbc", "libclntsh", "libsybdb", "_psycopg.", "_mysql.")
+_CALLERS_OF_C = ("ctypes", "cffi", "_cffi_backend")
 _STREAMS = (1, 2, "<stdout>", "<stderr>")  # the names of their files
 _COUNT_OF_WRITES = "syscw:".encode("ascii")
 
@@ -68,7 +74,7 @@ def disregard(*descriptors):
 def disregard_shared_memory():
     """Take note that only PyMW writes to the memory that this process shares now."""
     try:
-        _own_files.update([identity for _, identity in _shared_mappings()])
+        _own_files.update([identity for _, identity in _shared_mappings(_mappings())])
     except EnvironmentError:  # this system has no /proc
         pass
 
@@ -174,17 +180,31 @@ def flush_output():
 
 
 def has_open_channels():
-    """Return whether a call could write to a file, a socket or shared memory without opening it."""
+    """Return whether a call could write to a file, a socket or shared memory without announcing it."""
     try:
+        mappings = _mappings()
+        if [line for line in mappings if line.rpartition("/")[2].startswith(_CLIENTS)]:
+            return True
         own_files = _own_files.union([_identity(fstat(descriptor)) for descriptor in (1, 2)])
         slot = os.environ.get(names.SLOT_VARIABLE)
         slot = slot and os.path.realpath(slot)
-        for path, identity in _writable_descriptors() + _shared_mappings():
+        for path, identity in _writable_descriptors() + _shared_mappings(mappings):
             is_ours = identity in own_files or os.path.dirname(path) == slot
             if not (is_ours or path.startswith(_WITHOUT_EFFECT)):
                 return True
     except Exception:
         return True
+    return False
+
+
+def can_call_c(namespaces):
+    """Return whether one of these modules' dictionaries has ctypes or cffi, or one of their objects."""
+    for namespace in namespaces:
+        for value in list(namespace.values()):
+            is_module = type(value) is type(sys)
+            origin = vars(value).get("__name__") if is_module else getattr(type(value), "__module__", "")
+            if str(origin).partition(".")[0] in _CALLERS_OF_C:
+                return True
     return False
 
 
@@ -202,17 +222,21 @@ def _writable_descriptors():
     return files
 
 
-def _shared_mappings():
-    """Return the path and the identity of each writable one. See proc_pid_maps(5)."""
+def _mappings():
+    """Return the lines of proc_pid_maps(5)."""
     from io import FileIO  # novm
 
     stream = FileIO("/proc/self/maps")
     try:
-        lines = os.fsdecode(stream.readall()).splitlines()  # novm
+        return os.fsdecode(stream.readall()).splitlines()  # novm
     finally:
         stream.close()
+
+
+def _shared_mappings(mappings):
+    """Return the path and the identity of each writable one."""
     files = []
-    for line in [line for line in lines if " rw-s " in line]:
+    for line in [line for line in mappings if " rw-s " in line]:
         _, _, _, device, inode, path = line.split(None, 5)
         major, minor = [int(number, 16) for number in device.split(":")]
         files.append((path, (os.makedev(major, minor), int(inode))))

@@ -24,6 +24,7 @@ chooses what to watch (pymw/programs/graph/changed_by_tasks.py). In the place of
 stay, and it is the other processes that differ: pool_state.py then gets the variables.
 """
 
+import sys
 import time
 import types
 
@@ -276,7 +277,9 @@ class TaskChanges(object):
         from pymw_worker.task_process.module_caches import ModuleCaches  # few functions need these
         from pymw_worker.task_process.waiting import Waiting
 
-        self._waiting = Waiting(self._changes_of_large, self._start_over, self._warn_of)
+        modules = [sys.modules.get(name) for name in self._state.imported_names]
+        namespaces = list(self._state.homes.values()) + [getattr(each, "__dict__", {}) for each in modules]
+        self._waiting = Waiting(self._changes_of_large, self._start_over, self._warn_of, namespaces)
         self._module_caches = ModuleCaches(self._state.imported_names)
         if not self._restores:  # only a called object is compared, after each call
             return

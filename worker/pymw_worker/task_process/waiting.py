@@ -37,17 +37,18 @@ class Waiting(object):
         compare: Returns their changes, as a dictionary. It never raises.
         start_over: Gives the next call the program's variables.
         warn: Reports such changes.
+        namespaces: The dictionaries of the program's modules.
 
     Attributes:
         is_call_final: Whether the last call must not be repeated, although it is spoiled.
     """
 
-    def __init__(self, compare, start_over, warn):
+    def __init__(self, compare, start_over, warn, namespaces):
         self._compare = compare
         self.start_over = start_over
         self._warn = warn
         self.is_call_final = False
-        self._is_allowed = True
+        self._is_allowed = not effects.can_call_c(namespaces)
         self._has_channels = None  # see effects.has_open_channels; None if that must be found out again
         self._patience = 0.0  # seconds; so the first call never waits
         self._due = 0.0

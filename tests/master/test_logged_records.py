@@ -55,3 +55,22 @@ def test_records_reach_each_handler_once(tmp_path, pool):
         assert (tmp_path / name).read_text() == "call 0\ncall 1\nbetween\ncall 2\n"
     assert (tmp_path / "apart.log").read_text() == "apart 0\napart 1\napart 2\n"
     assert (done.stdout + done.stderr).count("call 1") == 1
+
+
+EXTRA_PROGRAM = """
+import logging, pymw, urllib.error
+logging.basicConfig(filename="all.log", format="%(message)s %(cause)s %(shape)r")
+
+def work():
+    cause = urllib.error.ContentTooShortError("short", b"")  # it can be pickled, but not unpickled
+    logging.warning("failed", extra={"cause": cause, "shape": (2, 3)})
+
+with pymw.Master(1) as master:
+    master.submit(work).result()
+"""
+
+
+def test_a_record_arrives_although_one_of_its_objects_cannot(tmp_path):
+    (tmp_path / "program.py").write_text(EXTRA_PROGRAM)
+    subprocess.run([sys.executable, "program.py"], cwd=tmp_path, timeout=120, check=True)
+    assert (tmp_path / "all.log").read_text() == "failed <urlopen error short> (2, 3)\n"

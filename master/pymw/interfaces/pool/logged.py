@@ -7,6 +7,7 @@ import os
 import pickle
 import sys
 from collections.abc import Callable, Iterator, Mapping
+from contextlib import suppress
 from functools import partial
 from typing import Any
 
@@ -54,7 +55,10 @@ def forward(
 
 def handle(data: bytes | memoryview) -> None:
     """In the master: pass a record from a worker to the program's loggers."""
-    fields, done = pickle.loads(data)
+    fields, objects, done = pickle.loads(data)
+    for name, pickled in objects.items():
+        with suppress(Exception):  # only the worker may have its class
+            fields[name] = pickle.loads(pickled)
     record = logging.makeLogRecord(fields)
     if not done:
         logging.getLogger(record.name).handle(record)
@@ -100,12 +104,25 @@ class _Channel:
         known: dict[str, Any] = {**vars(record), "msg": record.getMessage(), "args": None, "exc_info": None}
         # A module has added these in this process, too.
         done = [name for name, handler in handlers if not isinstance(handler, _Sender)]
-        try:
-            data = pickle.dumps((known, done))
-        except Exception:  # the program has added an object that cannot be pickled
-            plain = {name: value for name, value in known.items() if type(value) in _PLAIN}
-            data = pickle.dumps((plain, done))
-        self._send(data)
+        fields, objects = {}, {}
+        for name, value in known.items():
+            if type(value) in _PLAIN:
+                fields[name] = value
+                continue
+            try:
+                objects[name] = pickle.dumps(value)
+                pickle.loads(objects[name])  # an exception's class may take other arguments
+            except Exception:
+                objects.pop(name, None)
+                fields[name] = _as_text(value)  # a format may name it
+        self._send(pickle.dumps((fields, objects, done)))
+
+
+def _as_text(value: object) -> str:
+    try:
+        return str(value)
+    except Exception:
+        return object.__repr__(value)
 
 
 class _Sender(logging.Handler):

@@ -49,3 +49,48 @@ def test_files_that_a_module_opens_for_writing_keep_the_lines_of_the_program(tmp
     assert (tmp_path / "study.log").read_text() == "imported\nbefore\n"
     for name in ("notes.txt", "raw", "samples.txt"):
         assert (tmp_path / name).read_text() == "the program's"
+
+
+WRITERS = """
+import csv
+ROWS = csv.writer(open("rows.csv", "w", newline=""))
+ROWS.writerow(["head"])
+NAMED = csv.DictWriter(open("named.csv", "w", newline=""), ["head"])
+NAMED.writeheader()
+RAW = open("raw", "wb", buffering=0)
+RAW.write(b"head ")
+BUFFER = open("buffer", "w+b")
+open("rate", "w").write("5")
+assert open("rate").read() == "5"
+COUNTED = open("counted", "w")
+COUNTED.write("?\\n")
+
+def step(x):
+    ROWS.writerow([x])
+    NAMED.writerow({"head": x})
+    RAW.write(b"%d " % x)
+    COUNTED.write("line\\n")
+    BUFFER.seek(0)
+    BUFFER.write(b"%d" % x)
+    BUFFER.seek(0)
+    return int(BUFFER.read())
+"""
+WRITING_PROGRAM = """
+import pymw, writers
+with pymw.Master(1) as master:
+    assert list(master.map(writers.step, range(2))) == [0, 1]
+writers.ROWS.writerow(["end"])
+writers.NAMED.writerow({"head": "end"})
+writers.RAW.write(b"end")
+writers.COUNTED.seek(0)
+writers.COUNTED.write("2")
+"""
+
+
+def test_writers_append_to_a_shared_file_unless_they_choose_a_position(tmp_path):
+    (tmp_path / "writers.py").write_text(WRITERS)
+    (tmp_path / "program.py").write_text(WRITING_PROGRAM)
+    subprocess.run([sys.executable, "program.py"], cwd=tmp_path, check=True, timeout=120)
+    for name in ("rows.csv", "named.csv", "raw"):
+        assert (tmp_path / name).read_text().split() == ["head", "0", "1", "end"]
+    assert (tmp_path / "counted").read_text() == "2\nline\nline\n"

@@ -4,11 +4,13 @@
     LOG.write("step,value\\n")          # and would write this line once more
 
 The program's import has done that work. So a repeated import that would truncate an existing file gets a
-scratch file instead. If that is still open when the import ends, it then appends to the real file.
+scratch file instead. If that is still open when the import ends, it then appends to the real file, until
+a task chooses a position in it.
 """
 
 import os
 import sys
+import weakref
 
 _USUAL_MODE = 438  # 0o666, as `open` creates files
 _imports = {}  # the running _Import of each thread, by the thread's id
@@ -54,6 +56,20 @@ def is_library(path):
     return path.startswith(os.path.dirname(getattr(os, "__file__", sys.executable)) + os.sep)
 
 
+def before_first_seek(file, stop_appending):
+    """Call stop_appending(file) before code chooses a position, which a file that appends would ignore."""
+    reference = weakref.ref(file)  # a cycle would delay the closing of a file that is dropped
+
+    def seek(offset, whence=os.SEEK_SET):
+        file = reference()
+        if (offset, whence) != (0, os.SEEK_END) and vars(file).pop("seek", None):
+            file.flush()
+            stop_appending(file)
+        return type(file).seek(file, offset, whence)
+
+    file.seek = seek
+
+
 class _Import(object):
     """The files of one import, with those of the modules that it imports in turn."""
 
@@ -61,7 +77,8 @@ class _Import(object):
         self._os_open = os_open
         self._created = set()  # the real paths of files that did not exist before
         self._scratch = {}  # the paths of the scratch files, by the real paths that they stand for
-        self._files = []  # (file object, real path) of those that append after the import
+        # (weak reference, real path) of those for writing. `open(name, "w").write(text)` must close its file.
+        self._files = []
 
     def open(self, original, *args, **kwargs):
         """Do what `open` does."""
@@ -74,10 +91,10 @@ class _Import(object):
             return self._os_open(self._divert(path, flags), flags, _USUAL_MODE)
 
         file = original(*args, **dict(kwargs, opener=opener))
-        if opened and opened[0] in self._scratch and file.writable():
+        if opened and file.writable():
             # A library such as gzip or zipfile would append its trailer to the program's file.
             if hasattr(file, "encoding") or not is_library(sys._getframe(2).f_code.co_filename):
-                self._files.append((file, opened[0]))
+                self._files.append((weakref.ref(file), opened[0]))
         return file
 
     def open_descriptor(self, original, path, flags, *args, **kwargs):
@@ -114,9 +131,14 @@ class _Import(object):
 
     def end(self):
         """Let the files that are still open append to the real ones, and remove the scratch files."""
-        for file, real in self._files:
+        for reference, real in self._files:
+            file = reference()
+            if file is None:
+                continue
             try:
-                self._append(file, real)
+                file.flush()  # also a new file: what is written later is a call's
+                if real in self._scratch:
+                    self._append(file, real)
             except (ValueError, EnvironmentError):  # it is closed, or the real one cannot be written
                 pass
         for path in self._scratch.values():
@@ -126,15 +148,21 @@ class _Import(object):
                 pass
 
     def _append(self, file, real):
-        file.flush()
+        self._reopen(file, real, os.O_APPEND)
+        before_first_seek(file, lambda same_file: self._reopen(same_file, real, 0))
+        if hasattr(file, "reconfigure"):  # other workers append, too, and none may get to close the file
+            file.reconfigure(line_buffering=True)
+
+    def _reopen(self, file, real, flags):
+        """Let a file object use the real file, at its present position."""
+        position = os.lseek(file.fileno(), 0, os.SEEK_CUR)
         access = os.O_RDWR if file.readable() else os.O_WRONLY
-        descriptor = self._os_open(real, access | os.O_APPEND | getattr(os, "O_BINARY", 0))
+        descriptor = self._os_open(real, access | flags | getattr(os, "O_BINARY", 0))
         try:
+            os.lseek(descriptor, position, os.SEEK_SET)
             os.dup2(descriptor, file.fileno(), False)
         finally:
             os.close(descriptor)
-        if hasattr(file, "reconfigure"):  # other workers append, too, and none may get to close the file
-            file.reconfigure(line_buffering=True)
 
 
 def _real(path):

@@ -33,3 +33,20 @@ def test_a_link_leads_to_the_neighbours_of_its_file(tmp_path, monkeypatch, inter
         writing = master.options(outputs="current").submit(write_through_link)
         assert (writing.result(60), writing.files["current"].read_text()) == ("new", "new")
     assert Path("current").read_text() == "5"
+
+
+def look_into(folder):
+    return sorted((path.name, path.resolve().name, path.read_text()) for path in folder.glob("*"))
+
+
+def test_a_link_in_the_directory_of_an_argument_stays_a_link(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    folders = [Path("first"), Path("second"), Path("first")]
+    for folder in folders[:2]:
+        folder.mkdir()
+        (folder / "model.2").write_text(folder.name)
+        (folder / "model").symlink_to("model.2")
+    with pymw.Master("generic", max_workers=1, files=True, spot_check=False) as master:
+        assert list(master.map(look_into, folders, timeout=60)) == list(map(look_into, folders))
+        looking = master.options(outputs="**").submit(look_into, folders[0])
+        assert (looking.result(60), looking.files) == (look_into(folders[0]), {})

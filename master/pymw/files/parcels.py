@@ -81,7 +81,8 @@ class Parcel:
         self.size = sum(map(data_files.size_of, files.values()))
         # Many programs write the same small file again for each call.
         self._members = _members(files, keeps_bytes=memory is None or memory.reserve(self))
-        self._container = StreamedContainer(worker.KIND, {}, self._members)
+        self._facts = _facts(files)
+        self._container = StreamedContainer(worker.KIND, self._facts, self._members)
         self.size = self._container.nbytes
         self.digests = {name: self._members[str(number)].sha256 for number, name in enumerate(files)}
         self.key = key_of(self.digests).hex()
@@ -98,7 +99,21 @@ class Parcel:
 
     def streamed(self, compress: bool = False) -> StreamedContainer:
         """Return it as a separate file. Raises OSError; reading it raises ArgumentError as `data` does."""
-        return StreamedContainer(worker.KIND, {}, self._members, Spool().add) if compress else self._container
+        if not compress:
+            return self._container
+        return StreamedContainer(worker.KIND, self._facts, self._members, Spool().add)
+
+
+def _facts(files: Mapping[str, Path]) -> dict[str, str]:
+    """Return the fact about the files that are symbolic links to others among them, if there are any."""
+    paths = list(files.values())
+    links = {number for number, path in enumerate(paths) if len(paths) > 1 and path.is_symlink()}
+    if not links:
+        return {}
+    targets = {os.path.realpath(path): number for number, path in enumerate(paths) if number not in links}
+    pairs = [(targets.get(os.path.realpath(paths[link])), link) for link in sorted(links)]
+    text = " ".join(f"{target}:{link}" for target, link in pairs if target is not None)
+    return {worker.SYMLINKS: text} if text else {}
 
 
 def _members(files: Mapping[str, Path], keeps_bytes: bool) -> dict[str, Content]:

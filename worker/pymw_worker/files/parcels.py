@@ -16,6 +16,7 @@ from pymw_worker.system import durable
 NAME = "pymw_parcels"  # of this module in those pickles, which runs save; old_paths.py leads it here
 KIND = "bundle"  # this kind of container may have a long list of members
 LIST = "list"  # the member that names the files; the others have their numbers as names
+SYMLINKS = "symlinks"  # a fact such as "0:2 0:3": the members 2 and 3 are symbolic links to member 0
 # Parcels that are separate files of a job are in this folder, which never counts as a task's output.
 FOLDER = "__pycache__"
 # How a parcel is given: as bytes, as text, or as the name and digest of a separate file.
@@ -23,6 +24,7 @@ BYTES, BASE64, BESIDE = "bytes", "base64", "beside"
 
 _parcels = {}  # by key: the Container, and the task's folder
 _made = []  # for the running call: the path of each file with its size and time, and of each folder with None
+_linked = []  # for the running call: a PlacedFiles for each parcel with symbolic links
 _earlier = []  # the keys of the last call in this folder, which may be that of an earlier job
 
 
@@ -47,6 +49,7 @@ def put(keys):
     """Unpack the parcels of one call. Raises FormatError, IOError, OSError."""
     for key in keys.split(" "):
         parcel, folder = _parcels[key]
+        own = {}  # the paths of the files that `remove` will take, by their members
         for number, entry in enumerate(parcel.read(LIST).split("\0".encode("ascii"))):
             time, is_executable, name = entry.split(" ".encode("ascii"), 2)
             time = time.decode("ascii")
@@ -56,6 +59,9 @@ def put(keys):
             elif not (_is_worker() and _has_time(path, time)):  # there, from before the last checkpoint
                 continue
             _made.append((path, (parcel.members[str(number)].size, os.path.getmtime(path))))
+            own[str(number)] = path
+        if SYMLINKS in parcel.facts:
+            _link(parcel.facts[SYMLINKS], own)
     _earlier[:] = [keys]
     if not _is_worker():  # a process of a pool would keep them until its next task
         _parcels.clear()
@@ -63,6 +69,8 @@ def put(keys):
 
 def remove():
     """Remove the files of the call that has ended, unless it has changed them: they are not its output."""
+    while _linked:
+        _linked.pop().remove()
     while _made:
         path, state = _made.pop()
         try:
@@ -73,6 +81,18 @@ def remove():
                 os.remove(path)
         except EnvironmentError:  # the call has removed the file, or has left one in the folder
             pass
+
+
+def _link(fact, paths):
+    """Turn the copies that a parcel's fact names into symbolic links."""
+    from pymw_worker.files import placed_files
+
+    placed = placed_files.PlacedFiles(_is_worker())
+    _linked.append(placed)
+    for pair in fact.split(" "):
+        target, _, link = pair.partition(":")
+        if target != link and target in paths and link in paths:
+            placed.point(paths[target], paths[link])
 
 
 def _has_time(path, time):

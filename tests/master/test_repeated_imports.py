@@ -94,3 +94,35 @@ def test_writers_append_to_a_shared_file_unless_they_choose_a_position(tmp_path)
     for name in ("rows.csv", "named.csv", "raw"):
         assert (tmp_path / name).read_text().split() == ["head", "0", "1", "end"]
     assert (tmp_path / "counted").read_text() == "2\nline\nline\n"
+
+
+LAB = """
+import logging
+logging.basicConfig(filename="run.log", filemode="w", format="%(message)s")
+IDLE, USED = open("idle.csv", "w"), open("used.csv", "w")
+IDLE.write("head\\n")
+open("rewritten.txt", "w").close()
+
+def step(x):
+    with open("rewritten.txt", "w") as file:
+        file.write("call")
+    print("call", file=USED, flush=True)
+"""
+LAB_PROGRAM = """
+import logging, lab, pymw
+logging.warning("mine")
+for file in (lab.IDLE, lab.USED):
+    print("mine", file=file, flush=True)
+with pymw.Master("generic", max_workers=1, files=True, spot_check=False) as master:
+    master.submit(lab.step, 1).result()
+"""
+
+
+def test_the_files_of_an_import_elsewhere_do_not_erase_those_of_the_program(tmp_path):
+    (tmp_path / "lab.py").write_text(LAB)
+    (tmp_path / "program.py").write_text(LAB_PROGRAM)
+    subprocess.run([sys.executable, "program.py"], cwd=tmp_path, check=True, timeout=120)
+    assert (tmp_path / "run.log").read_text().startswith("mine\n")
+    assert (tmp_path / "idle.csv").read_text() == "head\nmine\n"
+    assert (tmp_path / "rewritten.txt").read_text() == "call"
+    assert sorted(path.read_text() for path in tmp_path.rglob("used.csv")) == ["call\n", "mine\n"]

@@ -19,7 +19,7 @@ import stat
 import sys
 
 from pymw_worker import names, text
-from pymw_worker.files import evidence, withheld
+from pymw_worker.files import evidence, import_writes, withheld
 
 MISSED = "pymw: not in the task's folder: "  # begins a line with a path that the task has not found
 MISMATCH = "pymw: the value has a path of this computer\n"  # a whole line
@@ -180,6 +180,7 @@ class Watch(object):
         """Note the state of the folder, when the call has all its inputs."""
         self._before = self._states()
         self.evidence.begin()
+        import_writes.begin(self._before)
 
     def use(self, function, path, mode, error):
         """Note a call of one of Python's functions.
@@ -212,6 +213,7 @@ class Watch(object):
         """Note a use that may fail the task."""
         is_inside = not (name.startswith(("~/", "../")) or is_absolute(name))
         if is_inside and is_found and use in (ANEW, APPENDED, UPDATED):
+            import_writes.note_opening(name, use == ANEW, _is_from_import)
             is_late_import = self.evidence.has_begun and _is_from_import()
             self.evidence.note_written(name, is_late_import or _asker()[0].split(".")[0] == "logging")
         elif is_found and use == _READ and is_absolute(name):  # it has waited for this file
@@ -450,6 +452,8 @@ class Watch(object):
                     changes[name + "/"] = CHANGED, 0
             elif before is _LINK:  # to a large input, of which a command gets a copy
                 continue
+            elif import_writes.is_unchanged(name, state):
+                continue
             elif state != before or (name in self._written and self._written[name][0] == ANEW):
                 changes[name] = self._written.get(name) or (UPDATED if name in self._asked else CHANGED, 0)
                 if before and state[:2] == before[:2]:  # renamed to it; it must not pass for the input
@@ -473,6 +477,7 @@ class Watch(object):
         )
         entries += self._readings(changes)
         incidental = [(evidence.INCIDENTAL, 0, name) for name in self.evidence.incidental()]
+        incidental += import_writes.entries(lambda name: _state(self._lstat, self._place(name)))
         # These come first, because a long report is cut off.
         tell(_lines(self._lookups(aliases) + incidental) + _lines(entries) + self._lines_of_missed())
 

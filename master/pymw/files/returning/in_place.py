@@ -1,6 +1,7 @@
 """Puts a task's output files into the program's folder, without losing a byte that is there.
 
     the task …                                            and if the program has that file …
+    has only imported a module that writes it             it stays
     has only appended to it                               the new bytes are appended
     had its present contents, or has written it anew      it is replaced
     has written it in a way that cannot be watched        it is replaced, and the old version is kept
@@ -32,7 +33,7 @@ from typing import Any, NamedTuple
 from weakref import ref
 
 from pymw_worker import outputs
-from pymw_worker.files import file_watch
+from pymw_worker.files import file_watch, import_writes
 from pymw_worker.system import syncing
 
 from pymw import terminal
@@ -178,7 +179,7 @@ class ProgramFolder:
             return _Step(_Action.REFUSE if is_asked_for else _Action.WITHHOLD, obstacle)
         if not target.exists():
             return _Step(_Action.MOVE)
-        if companions.is_rebuilt(name):
+        if companions.is_rebuilt(name) or _is_only_imported(delivery, name):
             return _Step(_Action.SKIP)
         if not is_asked_for and os.name != "nt" and _is_program(target):
             return _Step(_Action.WITHHOLD, withheld.CODE)
@@ -192,6 +193,8 @@ class ProgramFolder:
         step = _Step(_Action.APPEND) if is_appended else self._replacing(delivery, name)
         if step.action is _Action.MOVE and not _is_certain(delivery.task, name):
             return _Step(_Action.MOVE_KEEPING_OLD, "the function only hands that path to other code")
+        if step.action is _Action.MOVE and name in delivery.report.of_kind(import_writes.CONTINUED):
+            return _Step(_Action.MOVE_KEEPING_OLD, "the import of a module begins it anew in each task")
         return step
 
     def _replacing(self, delivery: _Delivery, name: str) -> _Step:
@@ -359,6 +362,11 @@ def _obstacle(delivery: _Delivery, name: str) -> str:
         if path.exists() and not (path.is_file() if path == target else path.is_dir()):
             return f"{path} is in the way"
     return ""
+
+
+def _is_only_imported(delivery: _Delivery, name: str) -> bool:
+    """Return whether a file has only what an import has written. A call's bytes may be flushed late."""
+    return delivery.report.of_kind(import_writes.IMPORTED).get(name) == delivery.arrived[name].stat().st_size
 
 
 def _has_only_appended(delivery: _Delivery, name: str) -> bool:

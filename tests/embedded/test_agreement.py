@@ -64,6 +64,7 @@ def test_results_that_differ_in_the_last_bit_agree(
         work(project, new_client(), tmp_path, rounds_to)
     assert future.result(30) == {"a third": [pytest.approx(1 / 3)], "name": "x"}
     assert {line.validity for line in books.lines(project)} == {Validity.VALID}
+    assert future.log["quorum"] == "1 2"
 
 
 def test_results_that_never_agree_end_the_task_after_as_many_tries_as_asked(

@@ -76,7 +76,16 @@ def test_a_damaged_pickle_raises_nothing_and_does_not_grow_much(offset, size, da
 
 
 def test_a_log_supplies_no_fact_of_the_project_or_the_program():
-    forged = ("host", "boinc-platform", "join-script", "fpops", "processors", "modules", "changed_input")
+    forged = (
+        "host",
+        "quorum",
+        "boinc-platform",
+        "join-script",
+        "fpops",
+        "processors",
+        "modules",
+        "changed_input",
+    )
     record = CallRecord(ending.VALUE, log=CallLog(dict.fromkeys((*forged, "python"), "3")))
     assert call_record.ending_of(record, {"host": "7"}).facts == {"host": "7", "python": "3"}
 

@@ -46,6 +46,18 @@ def transition_time(project: StockProject, job: str) -> int:
     return int(project.database.rows(statement, (job,))[0][0])
 
 
+def test_a_success_names_the_computers_of_its_valid_results(
+    stock_project: StockProject, batch: BatchFolder, one_pass: Pass
+) -> None:
+    (workunit,) = stock_project.finished({f"{BATCH}_1": VALUE})
+    others = {"1_1": Attempt(host=3), "1_2": Attempt(host=9, validate_state=2)}
+    rows = [stock_project.result(workunit, f"{BATCH}_{name}", each) for name, each in others.items()]
+    stock_project.insert_all("result", rows)
+    assert one_pass() == 0
+    (ended,) = batch.poll()
+    assert ended.by["quorum"] == "3 7"
+
+
 def test_a_success_has_its_files_and_its_computer(
     stock_project: StockProject, batch: BatchFolder, one_pass: Pass
 ) -> None:

@@ -278,7 +278,7 @@ def _ended(finished: Finished) -> FinishedJob:
             files.get(names.RESULT),
             files.get(names.LOG),
             reason="" if names.RESULT in files else f"the file with the result of {finished.name} is gone",
-            by=endings.facts(outcome.by),
+            by=endings.facts(outcome.by, outcome.quorum),
             files=files.get(names.FILES),
             is_removed=names.RESULT not in files,
             has_parts=finished.has_parts,

@@ -21,6 +21,7 @@ from pymw.interfaces.pool import returned
 from pymw.runs import csv_export, json_values, small_values
 from pymw.runs.export import json_lines
 from pymw.runs.table import Table
+from pymw.tasks import log_facts
 from pymw_worker.pickling import values
 
 from tests.master.runs.conftest import MakeMaster
@@ -158,6 +159,16 @@ def test_strings_stay_text_in_a_spreadsheet() -> None:
         assert csv_export.text_of(text) == f"'{text}"
     for cell in ("a=b", "42", "marker 2", "", -1, -0.5, True):
         assert csv_export.text_of(cell) == str(cell)
+
+
+def test_a_row_names_every_computer_of_a_quorum(master: MakeMaster, run: Path) -> None:
+    with master() as each:
+        each.submit(abs, 1).result()
+    with closing(sqlite3.connect(run / "run.sqlite")) as connection, connection:
+        connection.execute(
+            "UPDATE endings SET log = ?", (json.dumps({"facts": log_facts.of_quorum([3, 7])}),)
+        )
+    assert columns(exported(run), "computers") == ["computer 3, computer 7"]
 
 
 class Evil:

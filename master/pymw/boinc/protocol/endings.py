@@ -142,9 +142,13 @@ def failure_reason(job: str, mask: int) -> str:
     return _no_result(job, " and ".join(reasons))
 
 
-def facts(attempt: Attempt) -> dict[str, str]:
-    """Return which computer did the work, and how long it took, for FinishedJob.by."""
+def facts(attempt: Attempt, quorum: Sequence[int] = ()) -> dict[str, str]:
+    """Return which computer did the work, and how long it took, for FinishedJob.by.
+
+    `quorum` has the computers of all valid results.
+    """
     by = log_facts.of_computer(attempt.host, attempt.platform, attempt.is_scripts)
+    by |= log_facts.of_quorum(quorum)
     if attempt.processors:
         by |= {log_facts.PROCESSORS: str(attempt.processors), log_facts.FPOPS: f"{attempt.fpops:.3e}"}
     return by | {"cpu": f"{attempt.cpu:.3f}", "elapsed": f"{attempt.elapsed:.3f}"}

@@ -253,6 +253,7 @@ def _by(fields: Fields) -> dict[str, str]:
     by = log_facts.of_computer(
         fields.text("hostid", 64), fields.text("platform", 64), "join_script" in fields
     )
+    by |= log_facts.of_quorum(fields.text("quorum", 1200).split())
     if "elapsed_time" in fields:
         by["cpu"] = f"{fields.number('cpu_time'):.3f}"
         by["elapsed"] = f"{fields.number('elapsed_time'):.3f}"

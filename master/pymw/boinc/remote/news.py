@@ -141,4 +141,4 @@ def _by(fields: Fields) -> dict[str, str]:
     platform = html.unescape(fields.text("platform", 64))
     by = log_facts.of_computer(fields.text("hostid", 64), platform, "join_script" in fields)
     numbers = {name: f"{fields.number(name):.3f}" for name in ("cpu", "elapsed", "fpops")}
-    return by | numbers
+    return by | log_facts.of_quorum(fields.text("quorum", 1200).split()) | numbers

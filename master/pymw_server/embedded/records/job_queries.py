@@ -11,7 +11,7 @@ from pathlib import Path
 
 from pymw.boinc.protocol import jobs
 from pymw.boinc.protocol.endings import Attempt
-from pymw.boinc.protocol.statuses import ErrorMask, Outcome, State
+from pymw.boinc.protocol.statuses import ErrorMask, Outcome, State, Validity
 from pymw_packager.names import platform_of
 
 from pymw_server.embedded.layout import Layout
@@ -22,10 +22,14 @@ from pymw_server.embedded.records.schema import HAS_LEFT
 
 @dataclass(frozen=True, slots=True)
 class Success:
-    """The canonical result of a workunit: its files by logical name, and its attempt."""
+    """The canonical result of a workunit: its files by logical name, and its attempt.
+
+    `quorum` has the computers of all valid results.
+    """
 
     files: dict[str, Path]
     by: Attempt
+    quorum: tuple[int, ...]
 
 
 @dataclass(frozen=True, slots=True)
@@ -246,7 +250,8 @@ def _outcome(db: sqlite3.Connection, layout: Layout, workunit: sqlite3.Row) -> S
         path = layout.upload(jobs.output_name(canonical["name"], canonical["nonce"], position))
         if path.is_file():
             files[output.logical_name] = path
-    return Success(files, _attempt(canonical))
+    quorum = sorted(row["host"] for row in rows if row["validity"] == Validity.VALID and row["host"])
+    return Success(files, _attempt(canonical), tuple(quorum))
 
 
 def _result(layout: Layout, row: sqlite3.Row) -> Path | None:

@@ -12,7 +12,6 @@ import time
 from collections.abc import Sequence
 from functools import partial
 
-from pymw.boinc.protocol.endings import Attempt
 from pymw.boinc.protocol.markup import Fields, block, element, elements
 from pymw.system.files import free_bytes
 from pymw_worker import names
@@ -103,15 +102,17 @@ def _outputs(success: Success) -> Sequence[str]:
         contents = {name: base64.b64encode(path.read_bytes()).decode() for name, path in files.items()}
     except OSError:
         return ()
-    return [*(element(name, content) for name, content in contents.items()), _computer(success.by)]
+    return [*(element(name, content) for name, content in contents.items()), _computer(success)]
 
 
-def _computer(attempt: Attempt) -> str:
+def _computer(success: Success) -> str:
+    attempt = success.by
     return block(
         "by",
         element("hostid", attempt.host),
         element("platform", html.escape(attempt.platform)),
         "<join_script/>\n" if attempt.is_scripts else "",
+        element("quorum", " ".join(map(str, success.quorum))),
         element("fpops", attempt.fpops),
         element("cpu", attempt.cpu),
         element("elapsed", attempt.elapsed),

@@ -140,6 +140,7 @@ def query_completed_job(db: sqlite3.Connection, layout: Layout, request: str) ->
     if isinstance(outcome, Success):
         canonical = db.execute("SELECT id FROM result WHERE name = ?", (outcome.by.name,)).fetchone()["id"]
         summary = element("error_mask", 0) + element("canonical_resultid", canonical)
+        summary += element("quorum", " ".join(map(str, outcome.quorum)))
         return block("completed_job", summary, has_parts, _attempt(outcome.by, outcome.by.stderr))
     ended = endings.failed(name, outcome.mask, outcome.attempts)
     attempt = _attempt(outcome.attempts[-1], ended.stderr) if outcome.attempts else ""

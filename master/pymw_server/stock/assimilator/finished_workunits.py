@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 from pymw.boinc.protocol import endings
 from pymw.boinc.protocol.endings import Attempt
-from pymw.boinc.protocol.statuses import Outcome, State
+from pymw.boinc.protocol.statuses import Outcome, State, Validity
 from pymw.errors import ProjectError
 from pymw_packager.names import APP
 
@@ -59,11 +60,15 @@ class FinishedWorkunit:
 
 @dataclass(frozen=True)
 class ReturnedResult:
-    """A successful result, with the server's (`expected`) and the client's XML about its outputs."""
+    """A successful result, with the server's (`expected`) and the client's XML about its outputs.
+
+    A canonical result's `quorum` has the computers of all valid results of its workunit.
+    """
 
     attempt: Attempt
     expected: bytes
     reported: bytes
+    quorum: Sequence[int] = ()
 
 
 class FinishedWorkunits:
@@ -119,7 +124,11 @@ class FinishedWorkunits:
         """Return the canonical results of workunits, by workunit."""
         more = f"'', r.xml_doc_in, LEFT(r.xml_doc_out, {_FILES})"
         rows = self._results(more, "id", [workunit.canonical for workunit in workunits])
-        return {row[0]: _returned_result(row) for row in rows}
+        quorums = defaultdict(list)
+        is_valid = f"AND r.validate_state = {Validity.VALID:d}"
+        for row in self._results("''", "workunitid", [workunit.id for workunit in workunits], is_valid):
+            quorums[row[0]].append(_attempt(row).host)
+        return {row[0]: replace(_returned_result(row), quorum=sorted(quorums[row[0]])) for row in rows}
 
     def successes(self, workunit: FinishedWorkunit) -> list[ReturnedResult]:
         """Return the successful results of a workunit, oldest first."""

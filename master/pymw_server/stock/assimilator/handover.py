@@ -210,7 +210,7 @@ class Handover:
         files = None
         if names.FILES in outputs_by_name:
             files = self._copy(outputs_by_name[names.FILES], batch.file(job, task_folder.FILES), sync)
-        return FinishedJob(job, path, log, by=endings.facts(result.attempt), files=files)
+        return FinishedJob(job, path, log, by=endings.facts(result.attempt, result.quorum), files=files)
 
     def _copy_replicas(self, batch: BatchFolder, workunit: FinishedWorkunit, sync: bool) -> None:
         """Copy the returned files of a workunit without a valid result, as far as they exist."""

@@ -51,24 +51,24 @@ class Description(NamedTuple):
     variables: dict[str, Any] = {}  # noqa: RUF012
 
 
-def row_of(number: int, bundle: CodeBundle) -> store.Row:
-    """Return the setting that describes the function with this number."""
+def row_of(number: int, bundle: CodeBundle, called: Any) -> store.Row:
+    """Return the setting that describes the function with this number, given what its tasks call."""
     try:
-        description = _describe(bundle)
+        description = _describe(bundle, called)
     except Exception:  # for example from the attributes of a proxy: a table must never stop a program
         description = Description(bundle.entry, bundle.makes_calls)
     return f"{_OF_FUNCTION}{number}", json.dumps(description._asdict())
 
 
-def _describe(bundle: CodeBundle) -> Description:
-    function, args, keywords = _taken_apart(bundle.function)
+def _describe(bundle: CodeBundle, called: Any) -> Description:
+    function, args, keywords = _taken_apart(called)
     parameters = _parameters(function)
     bound = named(parameters, args) | keywords
     small = small_values.of(bound)
     variables = small_values.of(_variables(bundle))
     secrets = small_values.secrets_among({f"{name}=": each for name, each in small.items()} | variables)
     return Description(
-        bundle.entry if function is None else name_of(function),
+        name_of(function),
         bundle.makes_calls,
         parameters[len(args) :],
         {

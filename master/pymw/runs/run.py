@@ -189,7 +189,7 @@ class RunDispatcher(Dispatcher):
                 f"{store.LARGEST:,} for each task: put them into a file"
             )
         with self._naming:
-            key, function = self._function(bundle, task.options)
+            key, function = self._function(bundle, task.options, task.work.function)
         rest = unkeyed.names_of_markers(bundle, args, kwargs) + files
         call_key = _short_hash(key + fingerprint.of_call(args, kwargs) + rest)
         if earlier := self._whole_storages.of_call(function, args, kwargs):
@@ -219,7 +219,7 @@ class RunDispatcher(Dispatcher):
             self._store.set("abandoned", "[]")
         self._has_files = True
 
-    def _function(self, bundle: CodeBundle, options: Options) -> tuple[bytes, int]:
+    def _function(self, bundle: CodeBundle, options: Options, called: Any) -> tuple[bytes, int]:
         """Return the function's key and number in the run."""
         started_with = getattr(self._interface, "initializer_key", b"")
         context = b"\0".join([started_with, *options.value_key])
@@ -240,7 +240,7 @@ class RunDispatcher(Dispatcher):
                 own_bundles.note(self._store, numbers[key], bundle)
                 data = bundle.self_contained()
                 rows.append((Change.CODE, (numbers[key], data, json.dumps(options.to_keep()))))
-        rows.append((Change.SETTING, descriptions.row_of(numbers[key], bundle)))
+        rows.append((Change.SETTING, descriptions.row_of(numbers[key], bundle, called)))
         if source is not None:
             rows.append((Change.SOURCE, (source, numbers[key], bundle.python)))
         if options.place:

@@ -95,7 +95,11 @@ class Point:
         self.x = x
 def scaled(items, shift=0):
     return {"point": Point(SCALE * SAME * sum(items) + shift), "size": len(API_TOKEN + URL)}
+def times(a, b):
+    return a * b
 if __name__ == "__main__":
+    with pymw.Master(1, run="./portable", portable=True) as master:
+        list(master.map(functools.partial(times, b=3), [1, 2], chunksize=2))
     with pymw.Master(1, run="./own") as master:
         list(master.map(scaled, [[1], [2]], chunksize=2))
         SCALE, API_TOKEN, URL = 3, "other-word-2", "https://example.org/other-word-2"
@@ -112,6 +116,8 @@ def test_variables_that_differ_and_joblib_s_calls_on_own_cores(tmp_path: Path) -
     pytest.importorskip("joblib")
     (tmp_path / "program.py").write_text(PROGRAM, "utf-8")
     subprocess.run([sys.executable, "program.py"], cwd=tmp_path, check=True, timeout=120)
+    rows = exported(tmp_path / "portable")
+    assert columns(rows, "function", "a", "b", "value") == ["times 1 3 3", "times 2 3 6"]
     rows = exported(tmp_path / "own")
     assert columns(rows, "items", "SCALE") == ["[1] 2", "[2] 2", "[1] 3"]
     assert [json.loads(row["point"])["x"] for row in rows] == [2, 4, 3]

@@ -194,7 +194,7 @@ def test_functions_in_any_order_find_their_files_and_leave_few_bundles(seed, tmp
     monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
     Path("photos/a.txt").write_text("a")
     functions = [function_of(KEEPS_CHANGING.format(number=number)) for number in range(6)]
-    with pymw.Master("multicore", max_workers=2, files=["photos/"]) as master:
+    with pymw.Master("multicore", max_workers=2, files=["photos/"], outputs=False) as master:
         for _ in range(10):
             numbers = chance.choices(range(len(functions)), k=chance.choice([1, 2, 30]))
             futures = {master.submit(functions[number], "photos/a.txt"): number for number in numbers}

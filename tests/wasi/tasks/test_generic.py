@@ -69,7 +69,7 @@ def test_each_task_draws_other_numbers(master: pymw.Master) -> None:
 
 
 def test_a_task_sees_only_its_own_folders(master: pymw.Master) -> None:
-    seen = master.submit(programs.seen).result(30)
+    seen = master.options(doubts="warn").submit(programs.seen).result(30)
     # Paths in the task's own folder come back as the program's.
     elsewhere = [path for path in seen if Path(path).parent != Path.cwd()]
     assert len(elsewhere) < len(seen)

@@ -85,7 +85,7 @@ class Process:
     def folder_in(self, parent: Path) -> str:
         """Return the folder into which it unpacks files, which `close` removes. Raises OSError."""
         if self._folder is None:
-            self._folder = tempfile.mkdtemp(prefix="process-", dir=parent)
+            self._folder = tempfile.mkdtemp(prefix="process-", dir=parent.absolute())
         return self._folder
 
     def has_grown(self) -> bool:

@@ -490,7 +490,7 @@ def test_the_guards_for_32_bits_see_delivered_calls(
     project.add_version(packages.get(narrow, "none"))
     wide = new_client()
     wide.ask(0)
-    with opened(environment=False) as master:
+    with opened(environment=False, platforms=["32-bit", "64-bit"]) as master:
         values = master.map(with_numpy, range(CALLS), timeout=SECONDS)
         worker = Worker(new_client(platforms=[narrow]))
         monkeypatch.setattr(Group, "filling_seconds", lambda _: 0)  # the next job has only one call

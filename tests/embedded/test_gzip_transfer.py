@@ -3,6 +3,7 @@
 import errno
 import gzip
 import os
+import random
 
 import pymw
 import pytest
@@ -90,7 +91,7 @@ def test_only_a_computer_whose_download_of_the_app_version_has_failed_gets_plain
 
 @pytest.mark.slow
 def test_a_code_bundle_is_compressed_without_a_copy(project, http):
-    text = "".join(f"line {number % 100}\n" for number in range(30_000))
+    text = "".join(f"line {number}\n" for number in random.Random(0).choices(range(100), k=30_000))
     with pymw.Master("boinc", project.folder, environment=False) as master:
         master.submit(lambda: text)
         (path,) = wait_for(lambda: list(project.folder.glob("download/*/bundle_" + "?" * 32)))

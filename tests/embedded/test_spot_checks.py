@@ -40,7 +40,7 @@ def right(x):
 
 with pymw.Master("boinc", project=sys.argv[1], spot_check=True) as master:
     master.submit(plugins, "lab_plugin_")
-    master.submit(unit, 0)
+    master.options(doubts="warn").submit(unit, 0)
     master.submit(fallback, 0)
     list(master.map(right, range(20)))
 """

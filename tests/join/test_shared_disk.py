@@ -52,9 +52,10 @@ def look():
 
 with lab.master(run=sys.argv[1], shared_disk=True) as master:
     energies = list(master.map(simulate, sorted(glob.glob("/scratch/study/*.gro"))))
-    others = master.submit(surroundings), master.options(shared_disk=False).submit(look)
+    here, apart = master.submit(surroundings), master.options(shared_disk=False).submit(look)
     lacking = master.options(shared_disk=False).submit(subprocess.run, ["gmx"])
-    print("value", json.dumps([energies, *(each.result() for each in others), lacking.exception().__notes__]))
+    others = here.result(), apart.exception().value  # the variable that it lacks is a DoubtError
+    print("value", json.dumps([energies, *others, lacking.exception().__notes__]))
 """
 MODULE_LOAD = "export PATH=/scratch/gromacs:$PATH FORCE_FIELD='amber\n99 ü' LC_ALL=C.UTF-8 OMP_NUM_THREADS=64"
 OLD_KERNEL = f"#!/usr/bin/python3\n{WITH_ONLY_SECCOMP}import os; os.execvp('sh', ['sh', '/ada/join.sh'])"

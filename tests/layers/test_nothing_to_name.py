@@ -165,7 +165,8 @@ with pymw.Master("boinc", project=sys.argv[1], files=True) as master:
         with_model.submit(embed),
         with_model.submit(lambda: -embed()),
     ]
-    print(list(master.map(thumbnail, sorted(glob.glob("photos/*.jpg")), itertools.repeat("flat.tif"))))
+    lenient = master.options(doubts="warn")  # each call lists the photos, and finds only its own
+    print(list(lenient.map(thumbnail, sorted(glob.glob("photos/*.jpg")), itertools.repeat("flat.tif"))))
     for future in futures:
         show(future)
 """

@@ -159,8 +159,9 @@ def test_a_missing_file_comes_before_a_package_that_was_only_tried(
     (tmp_path / "study/minilm/model.onnx").write_text("weights")
     monkeypatch.chdir(tmp_path / "study")
     future = master.submit(add, way)
-    if way == "with a package":
-        assert future.result(SOON) == "1.0"
+    if way == "with a package":  # the package is added, and the file that the call has done without is named
+        error = future.exception(SOON)
+        assert type(error) is pymw.DoubtError and error.value == "1.0" and "minilm" in str(error)
     else:
         note = notes_of(future.exception(SOON), caplog)
         assert future.attempts == 1 and re.search("files=.*minilm", note)

@@ -39,7 +39,7 @@ def main():
 
     in_place = sys.argv[1] == "multicore"  # data beside a module are found where the program has them
     interface = MulticoreInterface(1) if in_place else GenericInterface(1)
-    with pymw.Master(interface) as master:
+    with pymw.Master(interface, doubts="warn") as master:  # on generic, the calls miss the file
         futures = []
         for version in (1, 2, 3):
             write(version)

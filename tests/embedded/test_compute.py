@@ -147,7 +147,7 @@ def test_the_server_adopts_and_collects_the_orphans_of_its_client(
         reserved_port() as closed,
         own_client.computing(Layout(project.folder), f"http://127.0.0.1:{closed}/pymw/", 1),
     ):
-        wait_for((folder / "lockfile").exists, "the client", SOON)
+        wait_for((folder / "time_stats_log").exists, "the client", SOON)
         orphan = psutil.Process(int((folder / "orphan").read_text()))
         assert orphan.ppid() == os.getpid()
         orphan.kill()

@@ -19,6 +19,7 @@ def test_a_volunteer_cannot_write_into_the_note(caplog, cost):
 def save_at_each_step(seconds_of_step):
     """Saving takes 0.1 s on a clock that only the task moves."""
     from pymw_worker import checkpoint
+    from pymw_worker.task_api import save_timer
 
     now = [0.0]
     write = checkpoint._write
@@ -27,7 +28,8 @@ def save_at_each_step(seconds_of_step):
         now[0] += 0.1
         write(*arguments)
 
-    checkpoint.time, checkpoint._write = SimpleNamespace(time=lambda: now[0]), write_slowly
+    checkpoint.time = save_timer.time = SimpleNamespace(time=lambda: now[0])
+    checkpoint._write = write_slowly
     for step in range(30):
         now[0] += seconds_of_step
         checkpoint.save(step)

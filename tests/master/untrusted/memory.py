@@ -117,6 +117,8 @@ class Test(collections.namedtuple("Fields", "a b")):
 
 OWN = [Table, Restored, Test]
 
+WITH_UNIT = pd.Series([1])
+WITH_UNIT.unit = "mm"
 VALUES: list[Any] = [
     *(set(), frozenset(), collections.Counter(), collections.deque(), collections.deque(range(100))),
     *(decimal.Decimal("1.5"), fractions.Fraction(1, 3), 1j, range(1000, 2000), slice(1000, 2000)),
@@ -152,7 +154,7 @@ VALUES: list[Any] = [
     ),
     *(pd.MultiIndex.from_product([[1], [2]]), pd.date_range("2020", periods=2), pd.Series(["a", None])),
     *(ValueError("x"), OSError(2, "no", "file"), *INSTANCES[:-1], *RECORDS[:-3]),
-    *(Table({"a": [1]}), Restored()),
+    *(Table({"a": [1]}), Restored(), WITH_UNIT),
     *([np.dtypes.StringDType()] if hasattr(np.dtypes, "StringDType") else []),
 ]
 

@@ -454,4 +454,7 @@ def without_metadata(module: str) -> Distribution | None:
         return None
     place = Path(spec.origin).parent
     site = place.parent if spec.submodule_search_locations else place
-    return Distribution(str(canonicalize_name(module)), site / f"{module}-0.dist-info", {})
+    name = str(canonicalize_name(module))
+    if name != name.strip("-"):  # a requirement cannot name `_solver` like that
+        name = f"{name.strip('-')}-private"
+    return Distribution(name, site / f"{module}-0.dist-info", {})

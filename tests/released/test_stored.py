@@ -63,7 +63,8 @@ def test_a_killed_run_continues(release: str, tmp_path: Path, monkeypatch: pytes
     finished = [task for task in tasks if task["state"] == "finished"]
     assert len(finished) == 5
     assert run("python", "half.py") == f"{[n * n for n in range(10)]}\n"
-    assert list(map(json.loads, run("pymw", "export", "half").splitlines()))[:5] == finished
+    named = [task | {"parameters": {"n": task["args"][0]}} for task in finished]  # the start tells its name
+    assert list(map(json.loads, run("pymw", "export", "half").splitlines()))[:5] == named
 
 
 @pytest.mark.slow

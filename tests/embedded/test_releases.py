@@ -260,7 +260,7 @@ def test_an_older_server_gives_one_error_by_url_until_it_is_upgraded(project, ur
     with monkeypatch.context() as old:
         old.setattr(handler, "Facts", lambda *a, **k: project_facts.Facts(*a, **k, release=UNNAMED))
         master = pymw.Master("boinc", project=url)
-        with pytest.raises(InterfaceError, match=r"runs a PyMW before 2\.0.*`pymw project serve DIRECTORY`"):
+        with pytest.raises(InterfaceError, match=r"runs a PyMW before 2\.0.*again with pymw project serve"):
             master.submit(abs, -1)
     with master:
         master.submit(abs, -1)

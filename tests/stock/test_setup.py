@@ -22,6 +22,7 @@ from pymw.tasks.options import Options
 from pymw_packager import launcher_config
 from pymw_packager.launcher_config import LauncherConfig
 from pymw_packager.layers.targets import Target
+from pymw_packager.releases import CURRENT
 from pymw_server.stock import applications, daemons
 from pymw_server.stock.backend import ServerBackend
 from pymw_server.stock.setup import job_limit
@@ -62,8 +63,9 @@ def test_a_fresh_project_gets_everything(fresh_project: FreshProject, key: Path,
     for platform in PLATFORMS:
         assert config_of(fresh_project, "1.00", platform).trust == (public,)
         assert f"{platform} added with ID {rows[100, platform]}" in output
+    releases = dict.fromkeys(PLATFORMS, CURRENT)
     assert project_facts.read(fresh_project.home.facts) == project_facts.Facts(
-        "pymw", (public,), 1, (), PYTHONS, targets=TARGETS, layer_apps=LAYER_APPS
+        "pymw", (public,), 1, (), PYTHONS, targets=TARGETS, layer_apps=LAYER_APPS, app_releases=releases
     )
     assert stat.S_IMODE(fresh_project.home.facts.stat().st_mode) == 0o644
     assert output.splitlines()[-1].startswith(
@@ -211,6 +213,7 @@ def test_an_upgrade_makes_the_next_version_with_the_same_keys_and_platforms(
         PYTHONS,
         targets=tuple(map(Target, sorted(platforms))),
         layer_apps=tuple(sorted(f"pymw_on_{name}" for name in platforms)),
+        app_releases=dict.fromkeys(platforms, CURRENT),
     )
     new = task_keys.create(tmp_path / "bob.pem").path
     fresh_project.setup("--upgrade", "--app-version", "2.0", "--key", new, "--key", key, *QUICK)

@@ -92,7 +92,7 @@ def refuse_project(folder: Path) -> None:
     if os.path.isfile(named / project_paths.SETTINGS) and not os.path.lexists(folder / DATABASE):  # noqa: PTH113
         raise RunError(
             f"{named} is a project, not a run: `pymw project status {typed(named)}` shows its programs, and "
-            f"`pymw project cancel {typed(named)} --batch NAME` cancels one. `pymw runs` lists the runs"
+            "`pymw project cancel --help` says how to cancel one. `pymw runs` lists the runs"
         )
 
 

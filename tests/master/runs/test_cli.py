@@ -196,7 +196,7 @@ def test_a_project_in_the_place_of_a_run_leads_to_its_commands(arguments: list[s
     done = pymw(*arguments, cwd=tmp_path)
     assert done.returncode == 2
     assert "lab is a project, not a run: `pymw project status lab`" in done.stderr
-    assert "`pymw project cancel lab --batch NAME`" in done.stderr
+    assert "`pymw project cancel --help`" in done.stderr
 
 
 def test_status_gives_the_program_s_account_of_its_tasks(

@@ -187,6 +187,7 @@ class Client(running.unittest.TestCase):
         report = channels.Channel(self.memory, channels.STATUS).receive()
         # Python 2.5 on Windows writes exponents with three digits, as all C programs there did.
         lines = re.sub("(e[+-])0([0-9][0-9])", "\\1\\2", report).splitlines()
+        lines = [line for line in lines if not line.startswith("<other_pid>")]  # Windows names the worker
         self.assertEqual(lines[0], "<current_cpu_time>1.250000000e+00</current_cpu_time>")
         self.assertEqual(lines[1], "<checkpoint_cpu_time>5.000000000e-01</checkpoint_cpu_time>")
         self.assertEqual(lines[3], "<fraction_done>7.500000e-01</fraction_done>")

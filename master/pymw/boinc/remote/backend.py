@@ -442,7 +442,7 @@ class RemoteBackend(DescribedBackend):
     def server_remedy(self) -> str:
         if not self.is_embedded:
             return super().server_remedy()
-        return "stop the server, and start it again with `pymw project serve DIRECTORY`"
+        return "stop the server, and start it again with pymw project serve and the project's directory"
 
     def app_version_remedy(self, folders: Sequence[str]) -> str:
         if not self.is_embedded:
@@ -450,7 +450,7 @@ class RemoteBackend(DescribedBackend):
         try:
             return self._quick_rpc.app_version_remedy(folders)
         except Unreachable:
-            return "`pymw project status DIRECTORY` on its server prints the command that builds new ones"
+            return "the project's status on its server names the command that builds new ones"
 
     def _read_facts_again(self) -> None:
         """Learn of an upgrade of the project, and of its new app versions. Raises ProjectError."""

@@ -431,7 +431,7 @@ def _unmet_app_version(db: sqlite3.Connection, workunit: jobs.Workunit, now: flo
         return ""
     of_any_release = dataclasses.replace(workunit, release=UNNAMED)
     if any(app_versions.for_workunit(own, of_any_release) for own in computers):
-        remedy = "`pymw project status` says how to get one"
+        remedy = "the project's status says how to get one"
         return f"an app version of {workunit.release.title} or later; {remedy}"
     if any(file.platforms for file in workunit.inputs):
         return f"{' or '.join(workunit.platforms)}, for which its packages were prepared"

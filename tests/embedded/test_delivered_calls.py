@@ -4,7 +4,9 @@ import hashlib
 import pickle
 import re
 import sqlite3
+import time
 from contextlib import ExitStack, closing, suppress
+from dataclasses import replace
 from types import SimpleNamespace
 
 import pymw
@@ -24,6 +26,8 @@ from pymw.interfaces.packing.submits import SubmitGroup
 from pymw.runs import at_project
 from pymw_server.embedded.http import serve
 from pymw_server.embedded.layout import Layout
+from pymw_server.embedded.records import removal
+from pymw_server.embedded.rpc import batches
 from pymw_server.embedded.upgrade import upgrade
 from pymw_worker import names
 from pymw_worker.formats import container, log, parts
@@ -177,6 +181,50 @@ def test_the_status_counts_the_calls_that_raise_while_the_program_is_away(
     assert re.search(r"same +1 +4 +1 ", text), "the function's row has other counts"
     monkeypatch.setattr("pymw_server.embedded.records.failed_calls.MAX_TRACEBACKS", 2)
     assert "cannot tell whether 1 call that is done has failed" in status()
+
+
+def test_collect_saves_parts_and_results_and_the_next_start_takes_them(
+    opened, project, new_client, tmp_path, capsys
+):
+    def command(name, *more):
+        main([name, str(run), *more])
+        return "".join(capsys.readouterr())
+
+    run, failure = tmp_path / "sweep", ("KeyError", "'one'", None)
+    first = leave_run(opened, run, new_client())
+    first.deliver(1, (*failure, "in line 7"), 2, stdout=b"early\n")
+    for reader in (["status"], ["export"], ["log", "3"]):
+        assert "`pymw collect " in command(*reader)
+    assert [task.state for task in pymw.load_run(run)][1:] == ["running"] * 5
+    assert re.fullmatch(r"2 tasks collected: 1 finished, 1 failed.\n.*: 3.\n", command("collect"))
+    assert "in line 7" in command("log", "2") and "KeyError" in command("export", "--failed")
+    first.abort()
+    Worker(new_client()).end(3, [3, 4, 5], {})
+    assert command("collect") == "3 tasks collected: 3 finished, 0 failed.\n"
+    assert [task.value for task in pymw.load_run(run)] == [0, None, 2, 3, 4, 5]
+    assert count(project, "workunit") == 1 and count(project, "collected") == 0
+    assert "collect`" not in command("export") and command("collect").startswith("0 tasks")
+    with opened(run=run) as master:
+        values = list(master.map(same, range(CALLS), timeout=SECONDS, errors="return"))
+    assert "one" in str(values.pop(1)) and values == [0, 2, 3, 4, 5]
+    assert count(project, "workunit") == 0
+    assert not any("collected" in task.log for task in pymw.load_run(run))
+
+
+def test_a_project_keeps_a_run_s_values_until_its_owner_removes_them(opened, project, new_client, tmp_path):
+    def expiring():
+        settings, later = replace(project.settings, keep_batches=7), time.time() + 1e9
+        with project._reading() as db:
+            return removal.old_batches(db, settings, later) + batches.expired(db, later)
+
+    worker = leave_run(opened, tmp_path / "sweep", new_client())
+    assert main(["project", "remove", str(project.folder), "--batch", "sweep"]) == 2, "it has not ended"
+    worker.end(1, [1, 2, 3, 4, 5], {})
+    assert not expiring()
+    change(project, "UPDATE program SET lease = 1")  # as without a run
+    assert expiring()
+    assert main(["project", "remove", str(project.folder), "--batch", "sweep"]) == 0
+    assert count(project, "workunit") == count(project, "batch") == 0
 
 
 def test_the_status_says_that_it_cannot_tell_what_a_damaged_part_has(opened, new_client, tmp_path):
@@ -470,7 +518,7 @@ def test_a_server_cannot_send_pieces_without_end():
         assert after["job"] < 2000, "the program is still reading"
         return [StoredPiece("job", after["job"] + 1, "part", False, 1, data)]
 
-    part_reader._read(SimpleNamespace(pieces=pieces), {"job": of_job})
+    part_reader.read(SimpleNamespace(pieces=pieces), {"job": of_job})
     assert 0 < of_job.nbytes <= 1 << 30
 
 

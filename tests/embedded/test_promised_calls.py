@@ -9,7 +9,6 @@ import time
 from contextlib import ExitStack, closing
 
 import pytest
-from pymw.cli.main import main
 
 from tests.embedded.night import LARGE, LINUX, PROMISE, SOON, WINDOWS, Night
 from tests.embedded.volunteering import work_on_all
@@ -492,14 +491,3 @@ def test_the_project_sends_the_calls_of_a_left_loop_last(night):
     night.leave("SIGKILL")
     night.finish_all()
     assert night.computed == dict.fromkeys(range(6), 1)
-
-
-@pytest.mark.parametrize("way", ["url", *more("directory")])
-def test_status_says_when_the_project_deletes_the_values(night, way, capsys):
-    place = {"project": str(night.project.folder)} if way == "directory" else {}
-    night.submit(2)
-    night.start(**place)
-    night.hand_over()
-    night.leave("SIGINT")
-    assert main(["status", str(night.run)]) == 0
-    assert "within 365 days after they are computed" in capsys.readouterr().out

@@ -3,7 +3,6 @@
 import pickle
 from decimal import Decimal
 from fractions import Fraction
-from types import SimpleNamespace
 
 import numpy
 import pytest
@@ -11,7 +10,7 @@ from hypothesis import example, given, settings
 from hypothesis import strategies as st
 from pymw import results
 from pymw.boinc.protocol.abilities import StoredPiece
-from pymw.interfaces.packing import job
+from pymw.interfaces.packing import call_endings, job
 from pymw.interfaces.packing.parts import Parts
 from pymw.programs.bundles import several_calls
 from pymw.results import call_record, grouped_calls, pickled_items
@@ -115,9 +114,9 @@ def test_output_and_findings_of_parts_arrive_once(is_old_worker):
 def test_a_job_s_findings_come_first_with_a_call_whose_files_are_reported(status):
     statuses = [status, ending.EXCEPTION, ending.VALUE]
     finished = [
-        job._Finished(number, None, CallRecord(each), {}, None) for number, each in enumerate(statuses)
+        call_endings.FinishedCall(number, CallRecord(each), {}, None) for number, each in enumerate(statuses)
     ]
-    ends = job.PackedJob._endings_of(SimpleNamespace(parts=Parts()), finished)
+    ends = call_endings.endings_of(Parts(), finished)
     assert [end.status for _, end in ends] == [ending.EXCEPTION, ending.VALUE, status]
 
 

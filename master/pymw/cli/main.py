@@ -14,6 +14,7 @@ from pymw.errors import PyMWError
 # The modules with commands, and the commands that each one's `add_to` adds.
 _COMMANDS = {
     "pymw.cli.runs": ("runs", "status", "export", "log"),
+    "pymw.cli.collect": ("collect",),
     "pymw.cli.retry": ("cancel", "retry"),
     "pymw.cli.map_command": ("map",),
     "pymw_server.cli.project": ("project",),
@@ -28,8 +29,8 @@ PyMW runs the function calls of a Python program on this computer's cores, on a 
 computers through BOINC. Programs use it with `import pymw`; this command does the work around them.
 
 `pymw project` creates and serves a BOINC project for volunteers. `pymw map` runs any program once for each
-of many arguments. The commands runs, status, export, log, cancel and retry work with a run: the tasks and
-results that a program saves with pymw.Master(run=NAME). You can look at a run at any time."""
+of many arguments. The commands runs, status, export, log, collect, cancel and retry work with a run: the
+tasks and results that a program saves with pymw.Master(run=NAME). You can look at a run at any time."""
 
 EXAMPLES = """\
 examples:
@@ -43,6 +44,8 @@ examples:
       List the runs in pymw_runs, and show whether a program is working on them.
   pymw status sweep-7
       Show the run's progress and speed, its failures with their causes, and each worker's share.
+  pymw collect sweep-7
+      Save the results that volunteers have finished since the program has stopped.
   pymw export sweep-7 --output results.csv
       Write a table with a row for each call, for a spreadsheet.
   pymw export sweep-7 --output results.jsonl

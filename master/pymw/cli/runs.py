@@ -19,7 +19,7 @@ from pymw_packager.user_path import user_path
 
 from pymw.runs import run_folder, run_status
 from pymw.system import files
-from pymw.terminal import as_path, visible
+from pymw.terminal import as_path, typed, visible
 
 if TYPE_CHECKING:
     from pymw.runs.loaded import KeptTask
@@ -133,7 +133,8 @@ def _export(options: argparse.Namespace) -> int:
     from pymw.runs import csv_export, export
     from pymw.runs.table import Table
 
-    table = Table(run_folder.find(options.run), options.failed, options.all_versions)
+    folder = run_folder.find(options.run)
+    table = Table(folder, options.failed, options.all_versions)
     output = options.output
     if output is None:
         sys.stdout.writelines(export.json_lines(table))
@@ -141,10 +142,19 @@ def _export(options: argparse.Namespace) -> int:
         files.write(output, csv_export.csv_lines(table, output.parent), 0o666 & ~_umask())
     else:
         files.write(output, map(str.encode, export.json_lines(table)), 0o666 & ~_umask())
+    _point_to_collect(folder)
     if table.unreadable:
         values = counted(table.unreadable, "value")
         command.complain(_PROGRAM, f"{values} could not be read; the exported lines say why.")
     return FAULTY if table.unreadable else OK
+
+
+def _point_to_collect(folder: Path) -> None:
+    """Say if the project may have results that the run lacks."""
+    if left := run_status.left_to_project(folder):
+        tasks = counted(left, "task is", "tasks are")
+        remedy = f"`pymw collect {typed(as_path(folder))}` fetches those that have ended"
+        command.complain(_PROGRAM, f"{tasks} left to the project: {remedy}.")
 
 
 def _umask() -> int:
@@ -163,6 +173,8 @@ def _log(options: argparse.Namespace) -> int:
         if text:
             stream.write(visible(text) if text.endswith("\n") else f"{visible(text)}\n")
             stream.flush()
+    if task.state == "running":
+        _point_to_collect(run_folder.find(options.run))
     return FAULTY if task.state == "failed" else OK
 
 

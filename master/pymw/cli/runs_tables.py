@@ -2,14 +2,15 @@
 
 import time
 from collections.abc import Iterator, Sequence
+from pathlib import Path
 from typing import Any
 
-from pymw_packager.plurals import counted, noun
+from pymw_packager.plurals import counted
 
 from pymw.cli.tables import print_table
 from pymw.durations import ago, duration
 from pymw.tasks.dependence import only_for
-from pymw.terminal import in_a_line, visible
+from pymw.terminal import as_path, in_a_line, typed, visible
 
 _COUNTS = ("tasks", "finished", "failed", "running", "waiting")
 _NUMBERS = {*_COUNTS, "unfinished", "each", "in all"}
@@ -95,11 +96,9 @@ def _at_project(facts: dict[str, Any]) -> Iterator[str]:
     yield from (f"waiting: {reason}" for reason in project["waits"])
     if project["failed"]:
         yield f"Calls that the project could not finish, and leaves to the next start: {project['failed']:,}."
-    if days := project["keep_batches"]:
-        yield (
-            f"Collect the values within {days:g} {noun(days, 'day')} after they are computed: "
-            "then the project may delete them, by its setting keep_batches."
-        )
+    if project["done"]:
+        folder = typed(as_path(Path(facts["folder"])))
+        yield f"`pymw collect {folder}` saves the calls that are done in the run, without the program."
 
 
 def _needs(facts: dict[str, Any]) -> Iterator[str]:

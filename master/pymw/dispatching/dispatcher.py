@@ -400,7 +400,7 @@ class Dispatcher(Owner):
 
     def reports(self, task: Task, known: Reports) -> list[Any]:
         if task.end.records:
-            return known.all(task.end.records, self._interface.read)
+            return known.all(task.end.records, self.reader(task.end))
         return known.more(self._interface.records(task) if task.running() else b"", self._interface.read)
 
     # Called by the interface.

@@ -51,9 +51,20 @@ class JobResult(NamedTuple):
 def result_of(end: Ending, read: Reader) -> JobResult | None:
     """Return the result of a job; None unless its untrusted value has the right form, and some calls."""
     value, _ = results.value_of(end, read)
-    has_pickles = end.status == ending.UNREAD  # only the calls whose own values are refused must fail
-    if has_pickles:
-        value = _read_or_none(pickled_items.of_first_list(end.data or b""), read)
+    if end.status == ending.UNREAD:  # only the calls whose own values are refused must fail
+        return unread_result_of(end, read)
+    return _checked(value, end, has_pickles=False)
+
+
+def unread_result_of(end: Ending, read: Reader) -> JobResult | None:
+    """Return the same with a pickle for each value; also None if the values share an object."""
+    if end.status not in (ending.VALUE, ending.UNREAD):
+        return None
+    value = _read_or_none(pickled_items.of_first_list(end.data or b""), read)
+    return _checked(value, end, has_pickles=True)
+
+
+def _checked(value: Any, end: Ending, has_pickles: bool) -> JobResult | None:
     kinds = list(map(type, value[:3])) if type(value) is tuple else []
     if kinds == [int, list, dict] and value[0] >= 0:
         first, values, failures = value[:3]

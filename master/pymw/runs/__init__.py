@@ -3,4 +3,5 @@
 run.py         the dispatcher of a run; start reading here
 promise.py     says when the program may be stopped
 left_calls.py  postpones or cancels the calls of loops that the program has left
+collecting.py  saves a project's results without the program; collected.py hands them to the next start
 """

@@ -71,10 +71,11 @@ def withdraw(folder: Path, changes: Mapping[str, Any]) -> int:
     """
     store.open_to_read(folder).close()  # otherwise a missing run would be created
     with contextlib.closing(Store(folder, adopts=True)) as kept:
-        if left := kept.left():
+        left = kept.left()
+        if handles := [*left, *kept.collected_jobs()]:  # the project still has those that were collected
             interface = interface_of(folder, changes)
             try:
-                interface.withdraw(left)
+                interface.withdraw(handles)
             finally:
                 interface.close()
             kept.release_all()

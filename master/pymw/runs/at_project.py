@@ -53,7 +53,6 @@ class AtProject:
         seconds_left: An estimate; None if there is none.
         waits: Why none is computed, or what the user should fix.
         caveat: What the project cannot know, so that the calls may take much longer; "" if nothing.
-        keep_batches: The days after which the project deletes values that nobody collects; 0 for never.
         problem: Why the project could not be asked; the numbers are then 0.
     """
 
@@ -64,7 +63,6 @@ class AtProject:
     seconds_left: int | None = None
     waits: list[str] = field(default_factory=list)
     caveat: str = ""
-    keep_batches: float = 0.0
     problem: str = ""
     raised: int = 0
     unexamined: int = 0
@@ -160,7 +158,6 @@ def _count(backend: Backend, left: _Left) -> AtProject:
         failed=calls[JobState.FAILED],
         running=calls[JobState.TAKEN],
         waiting=calls[JobState.UNSENT],
-        keep_batches=backend.kept_days(),
     )
     _count_raised(backend, left, done, counts)
     jobs = _open_jobs(backend, left, states)

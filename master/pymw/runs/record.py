@@ -92,6 +92,7 @@ class TaskRecord:
     Attributes:
         key: 16 bytes that identify the task in the run.
         identity: The parts of the key; None for a task of `pymw retry`.
+        is_collected: Whether `pymw collect` has saved its result, which has yet to reach the program.
         is_promised: Whether the user may rely on the project to finish it: only `cancel` ends its job.
         is_repeated: Whether this program has submitted it before, in a loop that it has left.
         overtakes: Whether calls of such a loop were unfinished when it was submitted.
@@ -112,6 +113,7 @@ class TaskRecord:
         "handle",
         "has_value",
         "identity",
+        "is_collected",
         "is_promised",
         "is_repeated",
         "key",
@@ -131,7 +133,7 @@ class TaskRecord:
         self.number = 0
         self.arguments: bytes | None = arguments
         self.handle = ""
-        self.handed = self.has_value = False
+        self.handed = self.has_value = self.is_collected = False
 
 
 def task_row(record: TaskRecord, state: int, attempts: int) -> store.Row:
@@ -148,13 +150,13 @@ def times_row(record: TaskRecord, settled: Settled) -> store.Row:
         store.FINISHED if error is None else store.FAILED,
         end.started,
         end.finished,
-        _elapsed(end),
+        elapsed_of(end),
         None if worker is None else sqlite_text(worker),
         record.number,
     )
 
 
-def _elapsed(end: Ending) -> float | None:
+def elapsed_of(end: Ending) -> float | None:
     """Return a task's run time in seconds, as measured by the worker or this program."""
     try:
         return float(end.log["elapsed"])
@@ -165,10 +167,15 @@ def _elapsed(end: Ending) -> float | None:
 def ending_row(record: TaskRecord, settled: Settled) -> store.Row:
     """Return the row about a task's end."""
     _, _, error, end = settled
+    return ending_row_of(record.number, end, error)
+
+
+def ending_row_of(number: int, end: Ending, error: BaseException | None) -> store.Row:
+    """Return the same for the task with this number."""
     kind = "" if error is None else end.type or type(error).__name__
     message = "" if error is None else end.message or text.message_of(error)
     return (
-        record.number,
+        number,
         end.status,
         sqlite_text(kind),
         sqlite_text(message[:_EXAMPLE]),

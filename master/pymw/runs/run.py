@@ -55,6 +55,7 @@ from pymw.runs import (
     unkeyed,
 )
 from pymw.runs.checkpoints import StoredCheckpoints
+from pymw.runs.collected import Collected
 from pymw.runs.function_keys import FunctionKeys
 from pymw.runs.left_calls import LeftCalls
 from pymw.runs.leftovers import StoredLeftovers
@@ -131,6 +132,7 @@ class RunDispatcher(Dispatcher):
             self._has_files = False  # whether a task may have output files
             files = OutputFiles(self._store.folder / "files", lambda task: task.record.number)
             checkpoints = StoredCheckpoints(self._store)
+            self._collected = Collected(self._store)
             self._whole_storages = earlier_keys.WholeStorages(self._store)
             super().__init__(interface, match, files)
             self.checkpoints = checkpoints
@@ -169,7 +171,9 @@ class RunDispatcher(Dispatcher):
 
     def has_saved(self, task: Task) -> bool:
         stored = self._find(task.record)
-        return stored is not None and stored.state == store.FINISHED
+        if stored is None or stored.state != store.FINISHED:
+            return False
+        return not (self._interface.on_volunteers and self._collected.has(stored))
 
     def packing(self, pack: Callable[[Any], PackedCall]) -> Callable[[Any], PackedCall]:
         return self._whole_storages.packing_twice(pack)
@@ -276,6 +280,9 @@ class RunDispatcher(Dispatcher):
             self._add_new(task, record)
             return task
         record.number, record.arguments = stored.number, None
+        if self.is_program and self._collected.has(stored):
+            record.is_collected, record.has_value = True, stored.has_value
+            return super().add(task)
         if stored.state in (store.FINISHED, store.FAILED) and self._give_back(task, stored):
             return task
         if stored.state == store.HANDED:
@@ -432,6 +439,10 @@ class RunDispatcher(Dispatcher):
         """Accept no more tasks, stop the running ones, close the interface, and release the run."""
         self._account.close()
         super().close()
+        if self._collected.has_any:
+            with suppress(RunError):
+                self._recorder.flush()
+                self._collected.remove_taken()
         self._recorder.close()
 
     def forget(self) -> None:
@@ -596,6 +607,8 @@ class RunDispatcher(Dispatcher):
 
     def announce(self, tasks: list[Task]) -> list[Task]:
         """Record that these tasks go to the interface; return those that it does not have already."""
+        if arrived := self._report_collected([task for task in tasks if task.record.is_collected]):
+            tasks = [task for task in tasks if task not in arrived]
         earlier = [task for task in tasks if task.record.handed]
         # The others are recorded as handed over already, and may have ended by now.
         adopted = self._adopt(earlier) if earlier else set()
@@ -604,6 +617,22 @@ class RunDispatcher(Dispatcher):
             self._recorder.hand_over([(task.record, 1) for task in fresh])
             self._promise.note_hand_over()
         return fresh
+
+    def _report_collected(self, tasks: list[Task]) -> set[Task]:
+        """End tasks with the results that `pymw collect` has saved; return those that need no computing."""
+        reports = []
+        for task in tasks:
+            task.record.is_collected = False
+            if (end := self._collected.arrival(task)) is None:
+                continue
+            task.record.has_value &= end.is_local  # otherwise the program's verdict replaces it
+            # Spot checks on the user's own workers read values as trusted.
+            end.is_saved = not self._interface.on_volunteers
+            self.started(task, log_facts.computer_in(end.facts))
+            reports.append((task, end))
+        if reports:
+            self.ended(reports)
+        return {task for task, _ in reports}
 
     def _adopt(self, earlier: list[Task]) -> set[Task]:
         """Return the tasks that the interface has found again. It reports finished ones, even if cancelled.

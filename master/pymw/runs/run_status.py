@@ -43,6 +43,7 @@ SELECT kind, COUNT(*), endings.message, MIN(tasks.number) FROM newest AS tasks
     JOIN endings ON endings.task = number
 WHERE state = 3 GROUP BY kind ORDER BY 2 DESC
 """
+_LEFT = f"SELECT COUNT(*) FROM tasks WHERE state = {store.HANDED} AND handle > ''"
 _RATES = "SELECT COUNT(*), MIN(submitted) FROM newest WHERE state = 2 AND finished >= ?"
 
 
@@ -87,6 +88,15 @@ def _summary(folder: Path, connection: sqlite3.Connection) -> dict[str, Any]:
         "last_change": max(moments, default=None),
         "in_use": in_use,
     }
+
+
+def left_to_project(folder: Path) -> int:
+    """Return for how many tasks `pymw collect` would ask a project now. Raises RunError."""
+    with contextlib.closing(store.open_to_read(folder)) as connection, error_context(folder, "read"):
+        origin = json.loads(_setting(connection, "interface") or "{}")
+        if origin.get("name") != "boinc" or run_folder.in_use(folder):
+            return 0
+        return int(connection.execute(_LEFT).fetchone()[0])
 
 
 def summaries(parent: Path) -> list[dict[str, Any]]:

@@ -14,6 +14,7 @@ Users may read the database with other tools, so its tables are a format:
     uses       the number of the last program that has called a function
     sources    a key of a function's text, by which another Python finds its results
     jobs       the terms that a project's job was made with, by the name in its tasks' handles
+    collected  the findings (JSON) and reports of a job whose results wait for a program (collected.py)
     checkpoints  the identifier of an unfinished call with the option shared_disk, by its task's key
     settings   texts by name, such as the workers' hash seed, how the interface was made, and descriptions.py
 """
@@ -125,6 +126,7 @@ class Change(Enum):
     END = "UPDATE tasks SET state = ?, started = ?, finished = ?, elapsed = ?, worker = ? WHERE number = ?"
     ENDING = """INSERT OR REPLACE INTO endings (task, status, kind, message, log, data, origin)
         VALUES (?, ?, ?, ?, ?, ?, ?)"""
+    COLLECTED = "INSERT OR REPLACE INTO collected (job, findings, reports) VALUES (?, ?, ?)"
     # The interface had the task, and there is no end to save.
     RELEASE = f"UPDATE tasks SET state = {_RELEASED} WHERE number = ? AND state = {HANDED}"
 
@@ -217,6 +219,7 @@ class Store:
         write("CREATE TABLE IF NOT EXISTS sources (source BLOB PRIMARY KEY, function INTEGER, python TEXT)")
         write("CREATE TABLE IF NOT EXISTS jobs (name TEXT PRIMARY KEY, terms TEXT NOT NULL)")
         write("CREATE TABLE IF NOT EXISTS checkpoints (key BLOB PRIMARY KEY, identifier TEXT NOT NULL)")
+        write("CREATE TABLE IF NOT EXISTS collected (job TEXT PRIMARY KEY, findings TEXT, reports BLOB)")
         if not write("SELECT 1 FROM pragma_table_info('endings') WHERE name = 'origin'").fetchone():
             write("ALTER TABLE endings ADD COLUMN origin TEXT")
         write("INSERT OR IGNORE INTO settings VALUES ('hash seed', ?)", (hash_seed.of_program(),))
@@ -316,6 +319,24 @@ class Store:
         with error_context(self.folder, "written"), self._writing, transaction(self._writer):
             self._writer.executemany("DELETE FROM checkpoints WHERE key = ?", [(key,) for key in keys])
 
+    def collected_jobs(self) -> frozenset[str]:
+        """Return the jobs of which `pymw collect` has saved results. Raises RunError."""
+        return frozenset(job for (job,) in self._rows("SELECT job FROM collected"))
+
+    def collected_log(self, job: str) -> tuple[str, bytes]:
+        """Return the findings and the reports of such a job. Raises RunError."""
+        findings, reports = self._rows("SELECT findings, reports FROM collected WHERE job = ?", job)[0]
+        return findings, reports
+
+    def forget_collected(self, jobs: Iterable[str]) -> None:
+        """Remove from `collected_jobs`. Raises RunError."""
+        with error_context(self.folder, "written"), self._writing, transaction(self._writer):
+            self._writer.executemany("DELETE FROM collected WHERE job = ?", [(job,) for job in jobs])
+
+    def logs_with(self, fact: str) -> list[str]:
+        """Return the logs of the endings that may have a fact. Raises RunError."""
+        return [log for (log,) in self._rows("SELECT log FROM endings WHERE INSTR(log, ?)", f'"{fact}": ')]
+
     def call_seconds(self) -> dict[str, float]:
         """Return the mean run time of the finished tasks, by their functions' names. Raises RunError."""
         finished = f"tasks JOIN functions ON function = id WHERE state = {FINISHED} AND elapsed IS NOT NULL"
@@ -367,6 +388,13 @@ class Store:
     def handles(self) -> dict[int, str]:
         """Return the same by the tasks' numbers. Raises RunError."""
         return dict(self._rows(f"SELECT number, handle FROM tasks WHERE state = {HANDED} AND handle > ''"))
+
+    def left_without_value(self) -> list[tuple[int, str, str, str | None]]:
+        """Return number, handle, function and options of those that never had a value. Raises RunError."""
+        query = f"""SELECT number, handle, name, options
+            FROM tasks JOIN functions ON id = tasks.function LEFT JOIN code ON code.function = id
+            WHERE state = {HANDED} AND handle > '' AND {_HAS_VALUE} IS NOT 1 ORDER BY number"""
+        return self._rows(query)
 
     def left_by_function(self, name: str) -> dict[int, int]:
         """Return how many tasks an interface still has of each function with this name. Raises RunError."""

@@ -20,15 +20,22 @@ DRAWS = "draws"  # the variables through which it was the first to draw from a g
 OUTPUT_FILES = "output-files"
 OUTPUT_FOLDER = "output-folder"
 CHANGED_INPUT = "changed_input"  # a file that has changed while the task waited or ran
+COLLECTED = "collected"  # the job of a result that `pymw collect` has saved, and no program has checked
 
 _OF_PROJECT = {HOST, PLATFORM, JOIN_SCRIPT, PROCESSORS, FPOPS, QUORUM}
-_RESERVED = _OF_PROJECT | {MODULES, DOUBTS, WRONG, DRAWS, OUTPUT_FILES, OUTPUT_FOLDER, CHANGED_INPUT}
+_OF_RUN = {MODULES, DOUBTS, WRONG, DRAWS, OUTPUT_FILES, OUTPUT_FOLDER, CHANGED_INPUT, COLLECTED}
+_RESERVED = _OF_PROJECT | _OF_RUN
 
 
 def of_computer(host: int | str, platform: str, is_scripts: bool) -> dict[str, str]:
     """Return the facts that a project has stated about a computer, without those that are empty."""
     facts = {HOST: str(host), PLATFORM: platform, JOIN_SCRIPT: "yes" if is_scripts else ""}
     return {name: fact for name, fact in facts.items() if fact}
+
+
+def computer_in(facts: Mapping[str, str]) -> str | None:
+    """Return the name of the volunteer's computer that has made a call; None if the project does not say."""
+    return f"computer {facts[HOST]}" if HOST in facts else None
 
 
 def of_quorum(hosts: Iterable[int | str]) -> dict[str, str]:

@@ -67,7 +67,8 @@ nothing is reported on stderr, and is not an error. If one matches several thing
 Stops sending tasks to an account or a computer. Its unfinished tasks go to others, and its results stay.""",
     "remove": """\
 Deletes an account or a computer. A removed computer returns as a new one if its account still exists; to keep
-it out, use `pymw project ban`.""",
+it out, use `pymw project ban`. With --batch, it deletes the jobs of a program, including the values that its
+run has not collected. They must have ended, or be cancelled.""",
     "systemd": "Prints a systemd unit that starts the project's server with these options at boot.",
 }
 
@@ -246,7 +247,7 @@ def _add_accounts(actions: Any) -> None:
     accounts.add_argument("--json", action="store_true", help="print the accounts as JSON")
     ban = _command(actions, "ban", "stop sending tasks to an account or a computer", "ban")
     ban.add_argument("--lift", action="store_true", help="lift the ban")
-    remove = _command(actions, "remove", "remove an account or a computer", "remove")
+    remove = _command(actions, "remove", "remove an account, a computer, or a program's results", "remove")
     for parser in (ban, remove):
         target = parser.add_mutually_exclusive_group(required=True)
         target.add_argument(
@@ -259,6 +260,10 @@ def _add_accounts(actions: Any) -> None:
             metavar="WHICH",
             help="the computer's number or name, as `pymw project status` lists it",
         )
+        if parser is remove:
+            target.add_argument(
+                "--batch", help="the program, as `pymw project status` shows it: sweep, or 'sweep #3f2a'"
+            )
 
 
 def _add_listening(server: argparse.ArgumentParser) -> None:

@@ -186,9 +186,12 @@ def ban(options: argparse.Namespace) -> int:
 
 
 def remove(options: argparse.Namespace) -> int:
-    """Remove an account or a computer."""
+    """Remove an account, a computer, or a program's jobs."""
     with Administration.open(options.folder) as project:
-        project.remove(account=options.account or "", computer=options.computer or "")
+        if options.batch is None:
+            project.remove(account=options.account or "", computer=options.computer or "")
+        else:
+            print(f"removed {counted(project.remove_program(options.batch), 'workunit')}")
     return OK
 
 

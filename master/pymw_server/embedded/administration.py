@@ -22,9 +22,11 @@ from pymw_server.embedded.records import (
     owners_builds,
     packaging,
     printed_names,
+    removal,
 )
 from pymw_server.embedded.records.app_versions import AppVersion
 from pymw_server.embedded.records.bans import AccountSummary
+from pymw_server.embedded.rpc import batches as submissions
 
 
 class Cancellation(NamedTuple):
@@ -147,6 +149,21 @@ class Administration(Project):
             with self._writing() as db:
                 functions.expire(db, names, batches)
         return Cancellation(cancelled, unknown)
+
+    def remove_program(self, program: str) -> int:
+        """Remove the jobs and results of a program, as it is shown; return the number of jobs.
+
+        Raises ProjectError, and removes nothing, if some have not ended.
+        """
+        with self._reading() as db:
+            names = sorted(printed_names.batches(db, program))
+            for batch in names:
+                removal.require_end(db, batch)
+        removed = sum(map(self.forget, names))
+        with self._writing() as db:
+            for batch in names:
+                submissions.remove(db, batch)  # by URL, each submission has a row
+        return removed
 
     def ban(self, *, account: str = "", computer: int | str = 0, lift: bool = False) -> None:
         """Stop sending work to a computer or an account, named as they are shown; `lift` undoes that.

@@ -140,9 +140,6 @@ class EmbeddedBackend(Backend):
     def free_bytes(self) -> int:
         return free_bytes(self._project.folder, self._project.settings.disk_reserve * 1e6)
 
-    def kept_days(self) -> float:
-        return self._project.settings.keep_batches
-
     def is_full(self) -> bool:
         """Return whether the project's disk is full. Warn only once: it may be so again and again."""
         try:

@@ -93,7 +93,8 @@ class Settings:
         disk_reserve: Keep this many megabytes of the disk free for the database. When less is free, clients
             keep their results and programs keep their tasks until there is room.
         keep_batches: If a program leaves its jobs behind, as when it is killed, delete them this many days
-            after the last one has ended. With 0, they stay until a program removes them.
+            after the last one has ended, unless a run has yet to collect their values. With 0, they stay
+            until a program removes them.
         keep_computers: Forget a computer this many days after its last request, and likewise an account
             without computers and credit. With 0, they stay forever.
     """

@@ -213,10 +213,6 @@ class HasLimits:
         """Return for how long the project has left requests unanswered. Cheap, never blocks."""
         return 0.0
 
-    def kept_days(self) -> float:
-        """Return the days after which it deletes results that no program has collected; 0 for never."""
-        return 0.0
-
     def lost(self, names: Sequence[str]) -> set[str]:
         """Return which of these jobs must be submitted again, because the project no longer has them.
 

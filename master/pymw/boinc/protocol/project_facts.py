@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import json
 import re
-import sys
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
@@ -138,7 +137,6 @@ class Facts:
         gpus: the values that the option gpu may have; "" is no card.
         gpu_memory: bytes that each task's card has at least; None if programs choose.
         layer_apps: a stock server's applications for single platforms, which send layers (layer_list.py).
-        keep_batches: the days after which an embedded project deletes uncollected results; 0 for never.
         release: of the server's PyMW.
         app_releases, renewing: as `app_versions` and `renewing` of ProjectReleases.
     """
@@ -154,7 +152,6 @@ class Facts:
     gpus: tuple[str, ...] = ("",)
     gpu_memory: int | None = None
     layer_apps: tuple[str, ...] = ()
-    keep_batches: float = 0.0
     release: releases.Release = releases.CURRENT
     app_releases: Mapping[str, releases.Release] = field(default_factory=dict)
     renewing: tuple[str, ...] = ()
@@ -169,7 +166,7 @@ class Facts:
         content = {"format": FORMAT, **_FOR_EARLIER_PROGRAMS, **asdict(self), "release": str(self.release)}
         content["app_releases"] = {folder: str(release) for folder, release in self.app_releases.items()}
         usual = {"pythons": (), "cores": 1, "runtimes": ("",), "gpus": ("",), "gpu_memory": None}
-        usual |= {"layer_apps": (), "keep_batches": 0, "renewing": ()}
+        usual |= {"layer_apps": (), "renewing": ()}
         for name, value in usual.items():
             if content[name] == value:
                 del content[name]
@@ -220,9 +217,6 @@ def parse(data: bytes) -> Facts:
     gpu_memory = content.get("gpu_memory")
     if not isinstance(gpu_memory, int | None):
         raise ValueError("has a gpu_memory that is not a number of bytes")
-    keep_batches = content.get("keep_batches", 0)
-    if not isinstance(keep_batches, int | float) or not 0 <= keep_batches <= sys.float_info.max:
-        raise ValueError("has a keep_batches that is not a number of days")
     return Facts(
         app=app,
         task_keys=tuple(keys),
@@ -235,7 +229,6 @@ def parse(data: bytes) -> Facts:
         gpus=gpus,
         gpu_memory=gpu_memory,
         layer_apps=_words("layer_apps", content.get("layer_apps", [])),
-        keep_batches=keep_batches,
         release=releases.parse(content["release"]) if "release" in content else releases.UNNAMED,
         app_releases=parse_app_releases(content.get("app_releases", {})),
         renewing=_words("renewing", content.get("renewing", [])),

@@ -299,9 +299,6 @@ class RemoteBackend(DescribedBackend):
     def silent_seconds(self) -> float:
         return self._http.silence.seconds()
 
-    def kept_days(self) -> float:
-        return self._facts.keep_batches
-
     def may_recover(self, error: PyMWError) -> bool:
         return isinstance(error, Unreachable) and time.monotonic() - self._last_answer < _GIVE_UP
 

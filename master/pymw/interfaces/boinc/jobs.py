@@ -185,6 +185,11 @@ def rounded(seconds: float) -> float:
     return float(f"{seconds:.0e}")
 
 
+def result_limit(max_result: int, has_many_values: bool) -> int:
+    """Return the maximum size of a job's result file in bytes, given that of one value."""
+    return max_result + (_MOST_SPARE if has_many_values else 0) + _OVERHEAD
+
+
 def agreeing(comparison: Comparison, agree: Function, limit: int, read: Reader) -> str:
     """Return the name of the first earlier result that a result agrees with; "" if there is none.
 
@@ -431,8 +436,8 @@ class JobMaker:
 
     def limit(self, task: Task) -> int:
         """Return the maximum size of a job's result file in bytes."""
-        spare = _MOST_SPARE if self._may_have_many_values(task) else 0
-        return (task.options.max_result or self.demand.max_nbytes) + spare + _OVERHEAD
+        max_result = task.options.max_result or self.demand.max_nbytes
+        return result_limit(max_result, self._may_have_many_values(task))
 
     def _may_have_many_values(self, task: Task) -> bool:
         """Return whether a job has several calls, and no program may be there to divide it if it fails."""

@@ -23,21 +23,22 @@ def read_unfinished(backend: Backend, jobs: Iterable[Job]) -> list[Job]:
     delivered: dict[str, int] = {}
     for batch in set(map(batch_of, parts)):
         delivered.update(backend.delivered_calls(batch))
-    _read(backend, {name: each for name, each in parts.items() if delivered.get(name, 0) > each.calls})
+    read(backend, {name: each for name, each in parts.items() if delivered.get(name, 0) > each.calls})
     return [job for job in jobs if job.name in parts and parts[job.name].calls]
 
 
 def read_finished(backend: Backend, table: JobTable, finished: Sequence[FinishedJob]) -> None:
     """Fetch the parts that the results of these jobs may lack. Raises PyMWError."""
     jobs = [table.named(each.name) for each in finished if each.has_parts]
-    _read(backend, _parts_of(filter(None, jobs)))
+    read(backend, _parts_of(filter(None, jobs)))
 
 
 def _parts_of(jobs: Iterable[Job]) -> dict[str, Parts]:
     return {job.name: job.task.parts for job in jobs if isinstance(job.task, PackedJob)}
 
 
-def _read(backend: Backend, parts: dict[str, Parts]) -> None:
+def read(backend: Backend, parts: dict[str, Parts]) -> None:
+    """Fetch the new parts of jobs, by their names. Raises PyMWError."""
     names = list(parts)
     try:
         for start in range(0, len(names), _JOBS_IN_QUERY):

@@ -4,47 +4,23 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from typing import Any, NamedTuple
+from typing import Any
 
 from pymw_worker.formats import details
-from pymw_worker.formats.call_logs import LoggedCall
 from pymw_worker.pickling import values
 
 from pymw.files import parcels
 from pymw.future import Future, Owner
 from pymw.interfaces.base import Task
+from pymw.interfaces.packing import call_endings
+from pymw.interfaces.packing.call_endings import FinishedCall
 from pymw.interfaces.packing.calls_per_job import Group
 from pymw.interfaces.packing.parts import Parts, logged_calls, share_of_facts
 from pymw.interfaces.packing.submits import SubmitGroup
 from pymw.programs.bundles.several_calls import SeveralCalls, is_failure, pack_several
-from pymw.results import call_record, grouped_calls
-from pymw.results.call_record import CallLog, CallRecord
+from pymw.results import grouped_calls
 from pymw.tasks import ending
 from pymw.tasks.ending import Ending
-
-_WITHOUT_REPORT = (ending.UNRETURNABLE, ending.UNLOADABLE)
-
-
-class _Finished(NamedTuple):
-    """A task whose call a job has made, with its share of the job's facts."""
-
-    position: int
-    task: Task
-    record: CallRecord
-    facts: dict[str, str]
-    logged: LoggedCall | None
-
-    def own_facts(self, made: dict[object, dict[str, str]]) -> dict[str, str]:
-        """Return its facts with its own times. Equal ones come from `made`: a map has millions of calls."""
-        if self.logged is None:
-            return self.facts
-        elapsed = f"{self.logged.elapsed / 1e6:.3f}"
-        own = {"elapsed": elapsed, "call": elapsed, "cpu": f"{self.logged.cpu / 1e6:.3f}"}
-        own["stdout-cut"], own["stderr-cut"] = str(self.logged.stdout[1]), str(self.logged.stderr[1])
-        key = id(self.facts), *own.values()
-        if key not in made:
-            made[key] = self.facts | own
-        return made[key]
 
 
 class GroupJob(Future[Any]):
@@ -157,11 +133,8 @@ class PackedJob(GroupJob):
         """
         tasks = self.tasks | self.copied
         wanted = (position for position, task in tasks.items() if is_over or not task.done())
-        finished = []
-        for position, call in self.parts.take(wanted).items():
-            if (record := grouped_calls.of_part(call.record, read)) is not None:
-                finished.append(_Finished(position, tasks[position], record, call.facts, call.logged))
-        return self._endings_of(finished)
+        finished = call_endings.delivered(self.parts, wanted, read)
+        return [(tasks[position], end) for position, end in call_endings.endings_of(self.parts, finished)]
 
     def endings(
         self, end: Ending, read: Callable[[bytes], Any], to_keep: bool
@@ -177,7 +150,7 @@ class PackedJob(GroupJob):
         logged = logged_calls(end.calls)
         finished = []
         tasks = self.tasks | self.copied
-        for position, task in sorted(tasks.items()):
+        for position in sorted(tasks):
             if (record := result.record(position)) is None:
                 continue
             if self.parts.lacks_output(logged.get(position)):
@@ -187,30 +160,9 @@ class PackedJob(GroupJob):
             if to_keep and record.status == ending.VALUE and record.data is None:
                 with suppress(Exception):  # then the run pickles it itself
                     record.data = values.dumps(record.value, restore=False)
-            finished.append(_Finished(position, task, record, facts, logged.get(position)))
-        return self._endings_of(finished, end.started)
-
-    def _endings_of(
-        self, finished: list[_Finished], started: float | None = None
-    ) -> list[tuple[Task, Ending]]:
-        """Return the endings of some calls, with the job's findings and its new output."""
-        # Output outside of the records goes to one call. One that has failed may run again, and lose it.
-        printer = min(finished, key=lambda call: call.record.status != ending.VALUE, default=None)
-        silent = CallLog(findings=self.parts.findings)
-        doubts: list[str] = []
-        made_facts: dict[object, dict[str, str]] = {}
-        ends = []
-        # The first call takes the findings, and only one that has returned or raised reports its files.
-        for call in sorted(finished, key=lambda call: call.record.status in _WITHOUT_REPORT):
-            own = self.parts.own_log(call.logged) or silent
-            call.record.log = self.parts.with_unshown(own) if call is printer else own
-            if call.logged is not None and call.logged.traceback and call.record.status == ending.EXCEPTION:
-                call.record.traceback = call.logged.traceback.decode(errors="replace")
-            end = call_record.ending_of(call.record, call.own_facts(made_facts))
-            end.duration = None if call.logged is None else call.logged.elapsed / 1e6
-            end.started, end.doubts = started, doubts
-            ends.append((call.task, end))
-        return ends
+            finished.append(FinishedCall(position, record, facts, logged.get(position)))
+        ends = call_endings.endings_of(self.parts, finished, end.started)
+        return [(tasks[position], each) for position, each in ends]
 
 
 def calls_of(job: Task) -> list[Task]:

@@ -20,6 +20,7 @@ from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.records import bans, gzipped_files, stays, submission
 from pymw_server.embedded.records.accounts import OWNER, VOLUNTEERS
 from pymw_server.embedded.records.bans import ACCOUNT, COMPUTER
+from pymw_server.embedded.records.schema import program_of
 from pymw_server.embedded.settings import Settings
 
 PORTION = 200  # workunits or files in a transaction
@@ -28,7 +29,16 @@ _NEXT = "SELECT id FROM workunit WHERE batch = ? ORDER BY id LIMIT ?"
 
 _DAY = 86_400.0
 _PORTION = 200  # computers and accounts in one transaction
-_OLD = "SELECT batch FROM batch_tally WHERE done + failed = tasks AND ended < ?"
+# Only a program without a run has a lease (programs.py). Jobs that don't name their function are not a
+# master's.
+HAS_VALUE_OF_RUN = f"""EXISTS (
+    SELECT 1 FROM workunit JOIN program ON program.name = {program_of("workunit")}
+    WHERE workunit.batch = {{batch}} AND function != '' AND lease IS NULL
+        AND (canonical IS NOT NULL OR EXISTS (SELECT 1 FROM piece WHERE piece.workunit = workunit.id))
+        AND workunit.id NOT IN (SELECT collected.workunit FROM collected))"""
+_OLD = f"""
+SELECT batch FROM batch_tally
+WHERE done + failed = tasks AND ended < ? AND NOT {HAS_VALUE_OF_RUN.format(batch="batch_tally.batch")}"""
 # A computer that has left has a negative last_rpc (departures.py).
 _GONE = f"SELECT id FROM host WHERE last_rpc < ?1 AND last_rpc > -?1 LIMIT {_PORTION}"
 _UNUSED = f"""
@@ -75,7 +85,7 @@ def forget_some(db: sqlite3.Connection, batch: str) -> Leftovers:
 
 
 def old_batches(db: sqlite3.Connection, settings: Settings, now: float) -> list[str]:
-    """Return the batches that ended longer ago than they are kept. Only reads."""
+    """Return the batches that ended longer ago than they are kept, and that no run needs. Only reads."""
     if not settings.keep_batches:
         return []
     return [row["batch"] for row in db.execute(_OLD, (now - settings.keep_batches * _DAY,))]

@@ -8,9 +8,14 @@ from enum import IntEnum
 
 from pymw.boinc.protocol.statuses import State
 
+from pymw_server.embedded.records.removal import HAS_VALUE_OF_RUN
+
 _BATCHES = """
 SELECT batch.*, coalesce(tasks, 0) AS jobs, coalesce(failed, 0) AS failed, coalesce(done, 0) AS succeeded
 FROM batch LEFT JOIN batch_tally ON batch_tally.batch = batch.name"""
+_EXPIRED = f"""
+SELECT name FROM batch
+WHERE expires > 0 AND expires < ? AND NOT {HAS_VALUE_OF_RUN.format(batch="batch.name")}"""
 # A result's times show whether a workunit has changed. Failures are always included: they may have no result.
 _STATUSES = f"""
 SELECT name, error_mask, canonical,
@@ -71,9 +76,8 @@ def every(db: sqlite3.Connection) -> list[Batch]:
 
 
 def expired(db: sqlite3.Connection, now: float) -> list[str]:
-    """Return the names of the batches that have expired."""
-    rows = db.execute("SELECT name FROM batch WHERE expires > 0 AND expires < ?", (now,))
-    return [row["name"] for row in rows]
+    """Return the names of the batches that have expired, and that no run needs."""
+    return [row["name"] for row in db.execute(_EXPIRED, (now,))]
 
 
 def set_state(db: sqlite3.Connection, identity: int, state: BatchState) -> None:

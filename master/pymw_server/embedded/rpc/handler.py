@@ -271,7 +271,6 @@ class RemoteHandler:
             runtimes=("", WASI),
             gpus=("", *TITLES),
             targets=app_versions.targets(db, self._layout, release),
-            keep_batches=self._settings.keep_batches,
             app_releases=named.app_versions,
             renewing=tuple(sorted(named.renewing)),
         ).text()

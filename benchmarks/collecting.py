@@ -1,9 +1,10 @@
 """Measures how long a start takes to collect the values that volunteers have computed for its run.
 
-python -m benchmarks.collecting [CALLS]
+python -m benchmarks.collecting [CALLS] [--command]
 
 One start leaves its calls to a project on the loopback, and a real client computes them. The next start
-collects the values. For comparison, a third start reads them from the run's own database.
+collects the values. For comparison, a third start reads them from the run's own database. With
+--command, `pymw collect` fetches them before these starts.
 """
 
 from __future__ import annotations
@@ -17,6 +18,7 @@ from pathlib import Path
 
 import pymw
 from pymw.interfaces.base import Task
+from pymw.runs import collecting
 from pymw_packager.client_process import ClientProcess
 from pymw_server.embedded.project import Project
 
@@ -98,14 +100,20 @@ def main() -> None:
     raw = argparse.RawDescriptionHelpFormatter
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=raw)
     parser.add_argument("calls", nargs="?", type=int, default=100_000, help="how many (%(default)s)")
-    calls = parser.parse_args().calls
+    parser.add_argument("--command", action="store_true", help="run `pymw collect` first")
+    options = parser.parse_args()
+    calls = options.calls
     with new_bench() as bench:
         pool = Volunteers(bench, computers=1, processors=1)
         lab, volunteer = pool.lab, pool.clients[0]
         run = bench.folder / "run"
         leave(lab, run, calls, volunteer)
         compute(lab, volunteer)
-        collect("from the project", lab, run, calls)
+        if options.command:
+            began = time.perf_counter()
+            counts = collecting.collect(run)
+            print(f"pymw collect: {time.perf_counter() - began:.1f} s; {counts}", flush=True)
+        collect("after the command" if options.command else "from the project", lab, run, calls)
         collect("from the run", lab, run, calls)
 
 

@@ -10,13 +10,14 @@ import pytest
 from pymw.cli.main import main
 from pymw.dispatching.dispatcher import Dispatcher
 from pymw.runs import at_project
-from pymw_worker.formats import container
+from pymw_worker.formats import container, log
 
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.moderate
 
 SECONDS = 120
+SILENT = dict.fromkeys(("stdout", "stderr", "traceback"), b"")
 
 
 class Probe:
@@ -53,13 +54,17 @@ def leave(project, run, function=same, calls=1, **options):
 def collected(project, new_client, tmp_path):
     """Returns a run that has collected a volunteer's answer to same(0)."""
 
-    def collect(status="value", **members):
+    def collect(status="value", facts=None, **members):
         leave(project, tmp_path / "sweep")
         client = new_client()
         client.ask(1)
         (name,) = client.tasks
         pickles = {member: pickle.dumps(value, 3) for member, value in members.items()}
-        client.finish(name, container.pack("result", {"status": status}, pickles))
+        client.finish(
+            name,
+            container.pack("result", {"status": status}, pickles),
+            container.pack(log.KIND, facts or {}, SILENT),
+        )
         client.ask(0)
         assert main(["collect", str(tmp_path / "sweep")]) == 0
         return tmp_path / "sweep"
@@ -93,6 +98,11 @@ def test_a_collected_value_is_never_read_as_trusted(collected, tmp_path):
     with pymw.Master(1, run=run) as master:
         assert type(master.submit(same, 0).exception(SECONDS)) is pymw.UntrustedResult
     assert not (tmp_path / "made").exists()
+
+
+def test_own_cores_compute_a_call_again_whose_file_was_left_on_the_volunteer_s_computer(collected):
+    with pymw.Master(1, run=collected(value=7, facts={"left": "out.txt"})) as master:
+        assert master.submit(same, 0).result(SECONDS) == 0
 
 
 @pytest.mark.slow

@@ -12,6 +12,7 @@ import shutil
 from contextlib import suppress
 from pathlib import Path
 
+from pymw.files.returning import file_report
 from pymw.interfaces.base import Task
 from pymw.programs.own_modules import code_files
 from pymw.runs import store
@@ -29,6 +30,12 @@ _PRELIMINARY = (log_facts.COLLECTED, log_facts.DOUBTS, log_facts.OUTPUT_FILES, l
 def place_of(run: Path, job: str) -> Path:
     """Return the folder whose subfolder `files` has the output files of a collected job."""
     return run / FOLDER / job
+
+
+def _concerns_worker(end: Ending) -> bool:
+    """Return whether a worker has found that a call may have lacked or lost something, such as a file."""
+    findings = end.findings or Findings()
+    return bool(findings.proven or file_report.read("".join(findings.lines), end.facts))
 
 
 class Collected:
@@ -51,25 +58,32 @@ class Collected:
         end = self._store.ending(stored.number)
         return end is not None and end.facts.get(log_facts.COLLECTED) in self._jobs
 
-    def arrival(self, task: Task) -> Ending | None:
-        """Return the ending that an interface would report; None if the task must be computed again."""
+    def arrival(self, task: Task, has_worker: bool) -> Ending | None:
+        """Return the ending that an interface would report; None if the task must be computed again.
+
+        Args:
+            has_worker: Whether the program's interface runs the volunteers' worker. Only then does the
+                program know which of that worker's findings fail a call.
+        """
         end = self._store.ending(task.record.number)
         assert end is not None
         job = end.facts[log_facts.COLLECTED]
+        findings, end.records = self._store.collected_log(job)
+        if job not in self._shared:
+            lines = json.loads(findings)
+            self._shared[job] = Findings(lines) if lines else None, []
+        end.findings, end.doubts = self._shared[job]
+        if not has_worker and _concerns_worker(end):
+            return None
         files = place_of(self._store.folder, job) / "files"
         if log_facts.OUTPUT_FILES in end.facts and not (task.options.outputs and files.is_dir()):
-            return None  # as on multicore, whose calls write their files themselves
+            return None
         if task.options.outputs and files.is_dir():
             try:
                 shutil.copytree(files, task.owner.place(task) / "files")  # a kill must not lose them
             except OSError as error:
                 message = f"the task's output files cannot be written: {error.strerror or error}"
                 return Ending(ending.LOST, message=message, is_local=True)
-        findings, end.records = self._store.collected_log(job)
-        if job not in self._shared:
-            lines = json.loads(findings)
-            self._shared[job] = Findings(lines) if lines else None, []
-        end.findings, end.doubts = self._shared[job]
         end.facts = {name: fact for name, fact in end.facts.items() if name not in _PRELIMINARY}
         end.traceback = code_files.with_lines(end.traceback)  # only the program knows its files
         if end.started is not None and end.finished is not None:

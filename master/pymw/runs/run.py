@@ -623,7 +623,7 @@ class RunDispatcher(Dispatcher):
         reports = []
         for task in tasks:
             task.record.is_collected = False
-            if (end := self._collected.arrival(task)) is None:
+            if (end := self._collected.arrival(task, self._interface.has_runtimes)) is None:
                 continue
             task.record.has_value &= end.is_local  # otherwise the program's verdict replaces it
             # Spot checks on the user's own workers read values as trusted.

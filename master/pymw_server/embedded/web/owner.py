@@ -181,7 +181,9 @@ class OwnerPages:
     async def _sign_in_page(self, http: Request) -> Response:
         if self._session(http) is not None:
             return self._render.redirect("owner/overview")
-        return self._render.page("sign_in.html", problem="")
+        return self._render.page(
+            "sign_in.html", problem=_SIGNED_OUT if "refused" in http.query_params else ""
+        )
 
     async def _sign_in(self, http: Request) -> Response:
         address = http.client.host if http.client else ""
@@ -440,7 +442,7 @@ class OwnerPages:
         if not self._from_here(http):
             return self._refusal(http, _FOREIGN_FORM)
         if session is None:
-            return self._refusal(http, _SIGNED_OUT)
+            return self._render.redirect("owner?refused")
         if not same_secret(form.get("form_token", ""), session.form_token):
             return self._refusal(http, _OUTDATED_FORM)
         return await action(form)

@@ -249,7 +249,7 @@ def _add_accounts(actions: Any) -> None:
     ban.add_argument("--lift", action="store_true", help="lift the ban")
     remove = _command(actions, "remove", "remove an account, a computer, or a program's results", "remove")
     for parser in (ban, remove):
-        target = parser.add_mutually_exclusive_group(required=True)
+        target = parser.add_mutually_exclusive_group(required=parser is ban)
         target.add_argument(
             "--account",
             metavar="WHO",

@@ -187,6 +187,8 @@ def ban(options: argparse.Namespace) -> int:
 
 def remove(options: argparse.Namespace) -> int:
     """Remove an account, a computer, or a program's jobs."""
+    if not (options.account or options.computer or options.batch):
+        raise ProjectError("say what to remove, with --account, --computer or --batch")
     with Administration.open(options.folder) as project:
         if options.batch is None:
             project.remove(account=options.account or "", computer=options.computer or "")

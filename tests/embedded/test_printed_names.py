@@ -63,13 +63,15 @@ def test_a_program_s_name_includes_all_its_submissions_by_url(project, command, 
     assert command("cancel", "--batch", name) == "cancelled 2 workunits\n"
 
 
-def test_a_program_s_name_includes_the_earlier_starts_that_it_continues(project, command, program):
+@pytest.mark.parametrize("name", ["sweep", FIRST, SECOND])
+def test_a_program_s_name_includes_the_earlier_starts_that_it_continues(project, command, program, name):
     program(FIRST)
     program(SECOND)
     with project._writing() as db:
         functions.note(db, SECOND, {"fit": FunctionCounts(submitted=4)}, time.time(), [FIRST])
     assert shown_programs(command) == ["sweep"]
-    assert command("cancel", "--batch", "sweep") == "cancelled 4 workunits\n"
+    assert command("cancel", "--batch", name) == "cancelled 4 workunits\n"
+    assert project.note_calls(SECOND, {"fit": FunctionCounts(submitted=4)}, [FIRST]).is_cancelled
 
 
 @pytest.mark.parametrize("name", [f"{FIRST}_2", f"{FIRST}_2_0", "fit 2", "fit 2 (1,000 calls)"])

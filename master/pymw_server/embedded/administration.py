@@ -139,10 +139,7 @@ class Administration(Project):
         if batches:
             with self._writing() as db:
                 first = min(batches)
-                is_single_submission = (
-                    program in batches and len(cancelled_programs.batches_of(db, first)) > 1
-                )
-                if not is_single_submission:
+                if not (program in batches and cancelled_programs.is_one_of_several_submissions(db, first)):
                     batches |= cancelled_programs.add(db, first)
         cancelled = self.cancel(names) + sum(self.cancel(batch=batch) for batch in sorted(batches))
         if cancelled:

@@ -29,6 +29,11 @@ def batches_of(db: sqlite3.Connection, batch: str) -> set[str]:
     return {batch, *(each for each in stored if functions.program_of_batch(each, starts) in starts)}
 
 
+def is_one_of_several_submissions(db: sqlite3.Connection, batch: str) -> bool:
+    """Return whether a batch came by URL, and its program has others. By directory, it is the program."""
+    return batch not in _starts(db, batch) and len(batches_of(db, batch)) > 1
+
+
 def add(db: sqlite3.Connection, batch: str) -> set[str]:
     """Note that a batch's program is cancelled; return its batches, which the caller must cancel."""
     db.executemany("INSERT OR IGNORE INTO cancelled_program (name) VALUES (?)", zip(_starts(db, batch)))

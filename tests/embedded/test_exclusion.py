@@ -3,6 +3,7 @@
 import contextlib
 import json
 import sqlite3
+import time
 from collections.abc import Callable
 from pathlib import Path
 
@@ -13,6 +14,8 @@ from pymw.errors import ProjectError
 from pymw_server.embedded.administration import Administration
 from pymw_server.embedded.http import app
 from pymw_server.embedded.project import Project, Success
+from pymw_server.embedded.records import bans
+from pymw_server.embedded.web import figures
 
 from tests.embedded.command import run_in_fork as run
 from tests.embedded.conftest import served
@@ -48,6 +51,18 @@ def test_a_banned_computer_s_tasks_go_to_another_one(
     assert "no longer accepts" not in bad.ask().text
     assert "is not banned" in run("ban", project.folder, "--computer", bad.hostid, "--lift", status=2)
     assert "the computer 99 does not exist" in run("ban", project.folder, "--computer", 99, status=2)
+
+
+def test_a_banned_computer_that_keeps_asking_lends_nothing(project: Project, new_client: NewClient) -> None:
+    bad, good = new_client(ncpus=8), new_client(ncpus=2)
+    bad.ask()
+    good.ask()
+    with project._writing() as db:
+        bans.ban(db, bans.COMPUTER, bad.hostid, time.time())
+    bad.ask()
+    assert project.processors() == 2
+    with project._reading() as db:
+        assert figures.connected(db, project.settings, time.time()) == 1
 
 
 def test_accounts_are_listed_banned_and_removed(project: Project, http: httpx.Client, submit: Submit) -> None:

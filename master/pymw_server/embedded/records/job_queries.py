@@ -216,8 +216,9 @@ def counts(db: sqlite3.Connection) -> Counts:
 
 
 def processors(db: sqlite3.Connection, since: float) -> int:
-    """Return how many processors the computers lend that have asked since a unix time."""
-    return int(db.execute("SELECT total(processors) FROM host WHERE last_rpc > ?", (since,)).fetchone()[0])
+    """Return how many processors the computers lend that have asked since a unix time, and are not banned."""
+    query = f"SELECT total(processors) FROM host WHERE last_rpc > ? AND {bans.IS_ADMITTED}"
+    return int(db.execute(query, (since,)).fetchone()[0])
 
 
 def hosts(db: sqlite3.Connection, limit: int = -1) -> list[HostSummary]:

@@ -18,7 +18,7 @@ from pymw_packager import launcher_config, names
 from pymw_packager.errors import PackagerError
 
 from pymw_server.embedded.layout import Layout
-from pymw_server.embedded.records import app_versions, attendance, functions, gzipped_files, tallies
+from pymw_server.embedded.records import app_versions, attendance, bans, functions, gzipped_files, tallies
 from pymw_server.embedded.records.app_versions import AppVersion
 from pymw_server.embedded.records.schema import HAS_LEFT, HOUR
 from pymw_server.embedded.scheduling import pauses, volunteer_disk
@@ -31,7 +31,8 @@ _PLATFORMS = 8
 _TOP = 10
 _ACTIVE = "SELECT count(*) FROM host WHERE last_rpc >= ?"
 _CONNECTED = f"""
-SELECT count(*) FROM host WHERE last_rpc >= :active AND (last_rpc >= :since OR {attendance.IS_ON_TIME})"""
+SELECT count(*) FROM host WHERE last_rpc >= :active AND (last_rpc >= :since OR {attendance.IS_ON_TIME})
+    AND {bans.IS_ADMITTED}"""
 _BY_PLATFORM = """
 SELECT platform, count(*) AS n FROM host WHERE last_rpc >= ? GROUP BY platform ORDER BY n DESC, platform"""
 _BY_CREDIT = f"""

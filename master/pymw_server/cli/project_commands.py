@@ -187,7 +187,7 @@ def ban(options: argparse.Namespace) -> int:
 
 def remove(options: argparse.Namespace) -> int:
     """Remove an account, a computer, or a program's jobs."""
-    if not (options.account or options.computer or options.batch):
+    if options.account is None and options.computer is None and options.batch is None:
         raise ProjectError("say what to remove, with --account, --computer or --batch")
     with Administration.open(options.folder) as project:
         if options.batch is None:

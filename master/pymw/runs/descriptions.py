@@ -169,6 +169,10 @@ class Descriptions:
                 periods.pop()
             periods.append((int(first), tuple(json.loads(text))))
 
+    def has(self, function: int) -> bool:
+        """Return whether the function with this number is described."""
+        return function in self._of_functions
+
     def of(self, function: int, entry: str) -> Description:
         """Return the description of a function, given its number and its name in the run."""
         return self._of_functions.get(function) or Description(entry)

@@ -46,13 +46,15 @@ def _facts(table: Table, task: SavedTask) -> dict[str, Any]:
     if task.is_wrapped:
         writer = task.writer()
         facts["calls"] = [_call(table, task, call, writer) for call in task.calls]
-    else:
+    elif table.knows_parameters(task):
         facts["parameters"] = _parameters(task, task.calls[0])
     return facts
 
 
 def _call(table: Table, task: SavedTask, call: Call, writer: json_values.Writer) -> dict[str, Any]:
-    facts = {"function": call.function, "parameters": _parameters(task, call), "state": call.state}
+    facts: dict[str, Any] = {"function": call.function, "state": call.state}
+    if table.knows_parameters(task):
+        facts["parameters"] = _parameters(task, call)
     if call.error is not None:
         return facts | {"error": dict(zip(("type", "message"), call.error, strict=True))}
     if call.state == "finished" and not task.problem:

@@ -94,6 +94,10 @@ class Table:
         variables = self._descriptions.of(task.row["function"], "").variables
         return {name: value for name, value in variables.items() if name in self._differing}
 
+    def knows_parameters(self, task: SavedTask) -> bool:
+        """Return whether the run has their names. That of an earlier release gets them at its next start."""
+        return self._descriptions.has(task.row["function"])
+
     def count_unreadable(self, problem: Exception | str) -> dict[str, str]:
         """Return what stands for a value that cannot be read."""
         self.unreadable += 1

@@ -97,8 +97,8 @@ def _at_project(facts: dict[str, Any]) -> Iterator[str]:
     if project["failed"]:
         yield f"Calls that the project could not finish, and leaves to the next start: {project['failed']:,}."
     if project["done"]:
-        folder = typed(as_path(Path(facts["folder"])))
-        yield f"`pymw collect {folder}` saves the calls that are done in the run, without the program."
+        folder = as_path(Path(facts["folder"]))
+        yield f"`pymw collect {typed(folder)}` saves the calls that are done in the run, without the program."
 
 
 def _needs(facts: dict[str, Any]) -> Iterator[str]:

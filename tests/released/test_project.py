@@ -60,7 +60,9 @@ def test_the_upgraded_database_is_like_a_new_one(layout, tmp_path):
 @pytest.mark.only_if(sys.version_info[:2] == (3, 11), reason="compiled code differs between versions")
 def test_a_project_is_upgraded_while_a_client_computes(layout, tmp_path, boinc_client, packages):
     queued = rows(layout, "SELECT name FROM workunit ORDER BY id")
-    hold, said = tmp_path / "hold", tmp_path / "said"
+    said = tmp_path / "said"
+    hold = tmp_path / "volunteer" / "hold"  # four folders above the task's, which is inside its slot
+    hold.parent.mkdir()
     hold.touch()
     with ExitStack() as stack:
         port = stack.enter_context(reserved_port())
@@ -96,6 +98,7 @@ def test_a_project_is_upgraded_while_a_client_computes(layout, tmp_path, boinc_c
         )
         assert rows(layout, "SELECT name FROM workunit WHERE error_mask = 0 ORDER BY id")[:3] == queued
         assert rows(layout, "SELECT canonical FROM workunit ORDER BY id")[0] == (None,), "it still runs"
+        assert "Computation for task" not in client.log()
         hold.unlink()
         printed = program.communicate(timeout=240)[0].decode().splitlines()
 

@@ -1,11 +1,13 @@
 """A computer gets tasks for which its volunteer lends enough space, and programs learn why others wait."""
 
+import time
 from collections.abc import Callable
 
 import pytest
 from pymw.boinc.protocol.jobs import Workunit
 from pymw_packager.sizes import size
 from pymw_server.embedded.project import Project
+from pymw_server.embedded.records import bans
 
 from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.situations import why
@@ -67,6 +69,19 @@ def test_a_task_that_fits_no_known_computer_says_what_it_needs(
     assert "it needs 100 TB of disk, and a computer lends 10 GB at most" in why(project, "disk")
     assert "no known computer" not in why(project, "fits")
     assert project.reasons(["memory"])["memory"].is_fixable
+
+
+def test_a_banned_computer_does_not_count_as_large_enough(
+    project: Project, running: None, new_client: NewClient, submit: Submit
+) -> None:
+    submit("cores", cores=4)
+    banned, small = new_client(ncpus=8), new_client()
+    banned.ask(0)
+    small.ask(0)
+    assert "no known computer" not in why(project, "cores")
+    with project._writing() as db:
+        bans.ban(db, bans.COMPUTER, banned.hostid, time.time())
+    assert "it needs 4 processors, and a computer lends 1 at most" in why(project, "cores")
 
 
 def test_a_client_that_states_no_disk_or_memory_gets_tasks(new_client: NewClient, submit: Submit) -> None:

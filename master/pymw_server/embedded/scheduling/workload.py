@@ -12,7 +12,7 @@ from pymw.boinc.protocol.jobs import Workunit
 from pymw.boinc.protocol.waiting_reasons import card
 from pymw_packager.sizes import size
 
-from pymw_server.embedded.records import attendance, tallies
+from pymw_server.embedded.records import attendance, bans, tallies
 from pymw_server.embedded.records.hosts import Host
 from pymw_server.embedded.scheduling import pauses, volunteer_disk
 from pymw_server.embedded.scheduling.cards import Cards, fitting_hosts
@@ -28,7 +28,8 @@ _TRANSFERS = 10.0  # seconds that a client takes to ask, and to get the files
 _SHORT = 5  # times as long as a client takes to get more: such a task is short
 _POWER = f"""
 SELECT count(*), total(ncpus * fpops) FROM host
-WHERE last_rpc > :active AND (last_rpc > :since OR {attendance.IS_ON_TIME}) AND paused_since IS NULL"""
+WHERE last_rpc > :active AND (last_rpc > :since OR {attendance.IS_ON_TIME}) AND paused_since IS NULL
+    AND {bans.IS_ADMITTED}"""
 
 
 # The most that any recently seen computer lends. A client that reports no limit counts as unlimited.
@@ -36,10 +37,10 @@ _MOST_LENT = f"""
 SELECT max(CASE lent_memory WHEN 0 THEN 1e30 ELSE lent_memory END) AS memory,
     max(CASE lent_disk WHEN 0 THEN 1e30 ELSE {volunteer_disk.LENT} END) AS disk,
     max(CASE processors WHEN 0 THEN 4096 ELSE processors END) AS processors
-FROM host WHERE last_rpc > ?"""
+FROM host WHERE last_rpc > ? AND {bans.IS_ADMITTED}"""
 _IS_LARGE_ENOUGH = f"""(lent_memory = 0 OR lent_memory >= :memory)
     AND (lent_disk = 0 OR {volunteer_disk.LENT} >= :disk) AND (processors = 0 OR processors >= :cores)"""
-_FITTING = f"SELECT 1 FROM host WHERE last_rpc > :since AND {_IS_LARGE_ENOUGH} LIMIT 1"
+_FITTING = f"SELECT 1 FROM host WHERE last_rpc > :since AND {_IS_LARGE_ENOUGH} AND {bans.IS_ADMITTED} LIMIT 1"
 
 
 class Task(NamedTuple):
@@ -213,7 +214,7 @@ def lacking(computer: Computer, workunit: Workunit, cards: Cards | None, disk: f
 
 def unmet(db: sqlite3.Connection, workunit: Workunit, since: float) -> str:
     """Return what a workunit needs that no computer seen since this time has; "" if one can take it."""
-    if workunit.gpu and not any(fitting_hosts(db, workunit, since)):
+    if workunit.gpu and not any(bans.is_admitted(db, host) for host in fitting_hosts(db, workunit, since)):
         return card(workunit.gpu, workunit.gpu_memory)
     if db.execute(_FITTING, {**_size(workunit), "since": since}).fetchone() is not None:
         return ""

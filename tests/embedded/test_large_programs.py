@@ -56,6 +56,19 @@ def test_a_large_solver_runs_and_other_large_files_explain_themselves(lab: Lab, 
     assert "send it with" not in caplog.text
 
 
+def time_of_mesh(_):
+    return Path("mesh").stat().st_mtime_ns
+
+
+def test_a_shared_download_has_the_time_of_each_original(lab: Lab) -> None:
+    lab.add_client()
+    with lab.explaining(), pymw.Master("boinc", lab.project.folder, files=["mesh"]) as master:
+        for time in (1_700_000_000_123_456_700, 1_600_000_000_000_000_000):
+            os.utime("mesh", ns=(time, time))
+            assert master.submit(time_of_mesh, 0).result(SOON) == time
+            assert list(master.map(time_of_mesh, range(3), timeout=SOON)) == [time] * 3
+
+
 def test_a_large_solver_may_also_be_in_a_listed_directory() -> None:
     Path("bin").mkdir()
     Path("solver").rename("bin/solver")

@@ -70,6 +70,10 @@ class Bundle(object):
         large = self.large()
         return [path for path in self._lines(EXECUTABLE) if path in large]
 
+    def times(self):
+        """Return the time of each data file's original, as file_times.py writes it, by path."""
+        return dict([(line.split(" ", 1)[-1], line.split(" ", 1)[0]) for line in self._lines(TIMES)])
+
     def _lines(self, fact):
         return [line for line in self.file_facts.get(fact, "").split("\n") if line]
 
@@ -122,8 +126,7 @@ class Bundle(object):
         for path in self._lines(EXECUTABLE):
             if path in written:
                 os.chmod(written[path], os.stat(written[path]).st_mode | stat.S_IXUSR)
-        for line in written and self._lines(TIMES):
-            time, path = line.split(" ", 1)
+        for path, time in self.times().items() if written else ():
             if path in written:
                 file_times.give(written[path], time)
 

@@ -9,7 +9,7 @@ A sandbox is fixed when its process starts. So the inputs of later jobs are link
 import os
 
 from pymw_worker import names, text
-from pymw_worker.formats import digests
+from pymw_worker.formats import digests, file_times
 from pymw_worker.supervisor import workspace
 from pymw_worker.system import durable, paths
 from pymw_worker.task_process import keeping
@@ -201,3 +201,4 @@ def _give_second_name(source, target):
         from pymw_worker import outputs
 
         durable.write(target, lambda write_piece: outputs.copy(source, write_piece))
+        file_times.give(target, file_times.of(os.stat(source)))

@@ -6,7 +6,7 @@ from pymw_worker import names
 from pymw_worker.errors import FormatError
 from pymw_worker.formats import bundle as bundles
 from pymw_worker.formats import outcome
-from pymw_worker.supervisor import kept_process, workspace
+from pymw_worker.supervisor import download_times, kept_process, workspace
 from pymw_worker.supervisor.kept_folder import Mismatch
 from pymw_worker.supervisor.python_process import PythonProcess
 from pymw_worker.task_process.keeping import NextJob
@@ -94,9 +94,13 @@ class KeptRunner(PythonProcess):
 
     def _bring(self, bundle, arguments):
         """Put the job's files in place; return the process's paths of bundle, arguments and data files."""
-        sources = [self._slot.resolve(source) for _, source in self._options.data]
+        data = self._data_files()
+        has_changed = download_times.restore(self._slot, bundle, data)
+        if has_changed and self._folder.process is not None:  # it may be another file than the checked one
+            raise Mismatch()
+        sources = [path for _, path in data]
         inputs = self._folder.bring([bundle, arguments] + sources, self._keeper.room)
-        self._folder.place_data(list(zip([name for name, _ in self._options.data], inputs[2:])))
+        self._folder.place_data(list(zip([name for name, _ in data], inputs[2:])))
         self._files.copy_settings()
         return inputs
 

@@ -8,7 +8,7 @@ from pymw_worker.boinc import exit_codes, init_data
 from pymw_worker.errors import Unloadable
 from pymw_worker.formats import outcome
 from pymw_worker.formats.arguments import Treatment
-from pymw_worker.supervisor import decoys, environment, portable, recorder, workspace
+from pymw_worker.supervisor import decoys, download_times, environment, portable, recorder, workspace
 from pymw_worker.system import platforms
 
 # The supervisor and task_process/ act on some of these for every runner.
@@ -136,11 +136,16 @@ class PythonProcess(object):
         return self._layers.chosen is not None or not platforms.has_this_system(exceptions)
 
     def _start_task(self, launch, bundle, arguments):
-        data = [(name, self._slot.resolve(source)) for name, source in self._options.data]
+        data = self._data_files()
+        download_times.restore(self._slot, bundle, data)
         for name, path in data:
             workspace.place(path, self._files.task_folder, name)
         self._files.copy_settings()
         return launch.begin(bundle, arguments, self._files, [path for _, path in data])
+
+    def _data_files(self):
+        """Return the name in the task's folder and the path of each data file that comes beside the bundle."""
+        return [(name, self._slot.resolve(source)) for name, source in self._options.data]
 
     def _variables(self, bundle, scratch):
         processors = self._client.processors

@@ -42,7 +42,7 @@ def check(code, folder):
             outputs.copy(path, digest.update)
             if digest.hexdigest() != expected:
                 raise Untrusted("the data file %s is not the one that the code bundle names" % name)
-        if not os.path.islink(path):  # a copy, as on Windows; other jobs know a download by its time
+        if not os.path.islink(path):  # a copy, as on Windows; only the supervisor may change a download
             code.set_facts({name: path})
         checked.append(path)
     protect(checked)

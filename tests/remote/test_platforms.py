@@ -14,6 +14,7 @@ from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
 
+import httpx
 import pymw
 import pytest
 from pymw import errors
@@ -29,6 +30,7 @@ from pymw_packager import worker_archive
 from pymw_server.embedded.http import serve
 from pymw_server.embedded.layout import Layout
 
+from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.layers.index import as_only_index
 from tests.master.interfaces.tasks import SOON
 from tests.remote.conftest import Site, opened, quick
@@ -295,6 +297,24 @@ def test_numpy_stays_on_wide_computers_while_they_suffice_for_the_quorum(unlike,
         assert not wide_computers.restricted(bundle, Options(), quorum=2).platforms
         assert not wide_computers.restricted(code_bundle.pickled(platform_here), Options(), 1).platforms
     assert caplog.text.count(f"leave out the computers with {NARROW}") == 1
+
+
+def test_a_job_from_before_any_computer_keeps_to_the_wide_ones_that_come(tmp_path, packages, monkeypatch):
+    monkeypatch.setattr("pymw.interfaces.boinc.wide_computers._LOOK_SECONDS", 0.1)
+    with quick(), opened(tmp_path, packages, 0) as site:
+        site.project.add_version(packages.get(NARROW, "none"))
+        with pymw.Master("boinc", project=site.project.folder, environment=False) as master:
+            table = master._interface.job_table
+            futures = [master.submit(platform_with_numpy), master.submit(platform_here)]
+            wait_for(lambda: len(table.submitted()) == 2, "both jobs")
+            first_jobs = set(table.submitted())
+            with httpx.Client(base_url=site.url.removesuffix("/pymw/"), trust_env=False) as http:
+                FakeVolunteer(http, site.project.owner_key(), "1" * 32).ask(0)
+            wait_for(lambda: set(table.submitted()) - first_jobs, "the replacement")
+            with volunteers(site.url, site.project.owner_key(), 1, tmp_path, platforms=(NARROW,)):
+                assert futures[1].result(SOON) == NARROW
+                assert not futures[0].done() and not futures[0].running()
+            futures[0].cancel()
 
 
 def uses_pandas() -> int:

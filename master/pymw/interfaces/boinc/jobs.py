@@ -463,6 +463,14 @@ class JobMaker:
         attended = set(self._backend.attended_platforms()).intersection(selectable)
         return attended - self.releases.excluded_platforms(options)
 
+    def keeps_to_wide(self, bundle: CodeBundle, options: Options) -> bool:
+        """Return whether a job that is made now leaves out the computers on which numpy would overflow."""
+        return self._wide.restricted(bundle, options, self.demand.min_quorum) is not options
+
+    def has_new_wide_computers(self) -> bool:
+        """Return once that `keeps_to_wide` has become true for earlier jobs."""
+        return self._wide.are_new(self.demand.min_quorum)
+
     def _platforms_of(self, bundle: CodeBundle, options: Options) -> tuple[str, ...]:
         """Return the only platforms that a job may go to; none if it may go to all. Raises InterfaceError."""
         allowed = self._allowed_platforms(self._wide.restricted(bundle, options, self.demand.min_quorum))

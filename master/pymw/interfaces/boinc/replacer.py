@@ -141,6 +141,8 @@ class Replacer:
     def _find_new_platforms(self) -> None:
         waiting = {job.task: job for job in self._table.submitted(Stage.SENT).values()}
         try:
+            if self._jobs.has_new_wide_computers():
+                self._table.request_review(waiting.values())
             with self._jobs.environments.updated(list(waiting)) as outdated:
                 self._table.request_review(waiting[task] for task in outdated)
         except (PyMWError, OSError) as error:

@@ -22,13 +22,17 @@ Terms = frozenset[str]
 _DIGITS = 12
 
 
-def of(options: Options, defaults: Demand, agreement: Agreement, plan: Plan) -> Terms:
-    """Return one term for a task's options with the interface's defaults, and one for each platform."""
+def of(options: Options, defaults: Demand, agreement: Agreement, plan: Plan, keeps_to_wide: bool) -> Terms:
+    """Return one term for a task's options with the interface's defaults, and one for each platform.
+
+    A job that `keeps_to_wide` computers, for numpy's sake, has a further one.
+    """
     of_task = options.to_keep()
     of_task.pop("retries", None)  # the program repeats the task, and not the project
     compared = agreements.to_text(agreement) or agreements.kind_of(agreement)
     settings = json.dumps([of_task, vars(defaults), compared], sort_keys=True, default=repr)
-    return frozenset(map(_digest, [settings, *plan.lines]))
+    width = ["wide integers"] if keeps_to_wide else []
+    return frozenset(map(_digest, [settings, *plan.lines, *width]))
 
 
 def _digest(text: str) -> str:

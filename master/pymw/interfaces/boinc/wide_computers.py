@@ -1,6 +1,7 @@
 """Keeps tasks with numpy from computers whose default integer is narrower than the program's.
 
 An overflow raises no error there. A project with too few other computers for a quorum still uses them all.
+Once it has enough, the jobs that still wait are out of date (terms.py).
 """
 
 from __future__ import annotations
@@ -8,6 +9,7 @@ from __future__ import annotations
 import logging
 import time
 from collections.abc import Mapping
+from functools import cached_property
 
 from pymw_packager.warn_once import WarnOnce
 from pymw_platforms import all_platforms
@@ -32,6 +34,8 @@ class WideComputers:
         self._integers = NumpyIntegers()
         self._attended: Mapping[str, int] = {}
         self._next_look: float | None = None  # until a task uses numpy
+        self._unrestricted: dict[bool, Options] = {}  # of such a task, by whether it needs a GPU
+        self._next_review = 0.0
         self._warnings = WarnOnce()
 
     def look_again(self) -> None:
@@ -44,20 +48,41 @@ class WideComputers:
         # The runtime's numpy has 64 bits on every computer.
         if options.platforms or options.runtime or not self._integers.are_used(bundle, options.packages):
             return options
-        major = self._integers.usual_major
-        wide = {each.name for each in all_platforms() if not self._integers.are_narrower(each, major)}
-        offer = self._backend.platform_offer(bool(options.gpu))
-        if offer.served and wide.issuperset(offer.served):
+        if not self._can_restrict(options, quorum):
+            self._unrestricted[bool(options.gpu)] = options
             return options
+        if left_out := sorted(self._attended.keys() - self._wide):
+            self._warnings.warn(_notice(bundle.shown_name, left_out), topic=tuple(left_out))
+        return options.changed(platforms=self._wide)
+
+    def are_new(self, quorum: int) -> bool:
+        """Return once that tasks which `restricted` has left to all computers can now keep to wide ones."""
+        if not self._unrestricted or time.monotonic() < self._next_review:
+            return False
+        self._next_review = time.monotonic() + _LOOK_SECONDS
+        self.look_again()
+        unrestricted = dict(self._unrestricted)
+        kinds = [kind for kind, options in unrestricted.items() if self._can_restrict(options, quorum)]
+        for kind in kinds:
+            self._unrestricted.pop(kind, None)
+        return bool(kinds)
+
+    @cached_property
+    def _wide(self) -> frozenset[str]:
+        major = self._integers.usual_major
+        return frozenset(
+            each.name for each in all_platforms() if not self._integers.are_narrower(each, major)
+        )
+
+    def _can_restrict(self, options: Options, quorum: int) -> bool:
+        """Return whether the project serves narrow computers, and has enough others for the quorum."""
+        offer = self._backend.platform_offer(bool(options.gpu))
+        if offer.served and self._wide.issuperset(offer.served):
+            return False
         if self._next_look is None:
             self._look()
-        attended = self._attended
-        usable = wide.intersection(offer.selectable) - self._releases.excluded_platforms(options)
-        if sum(attended.get(platform, 0) for platform in usable) < quorum:
-            return options
-        if left_out := sorted(attended.keys() - wide):
-            self._warnings.warn(_notice(bundle.shown_name, left_out), topic=tuple(left_out))
-        return options.changed(platforms=wide)
+        usable = self._wide.intersection(offer.selectable) - self._releases.excluded_platforms(options)
+        return sum(self._attended.get(platform, 0) for platform in usable) >= quorum
 
     def _look(self) -> None:
         try:

@@ -168,9 +168,35 @@ def test_a_returned_value_reports_only_what_it_loses(kind, portable, lost):
     assert not lost
     value.origin = "lab"
     copy = pickle.loads(returned.dumps({"fits": [SimpleNamespace(data=value)]}, portable))["fits"][0].data
-    arrives = not portable or kind in ("frame", "series")
-    assert getattr(copy, "origin", None) == ("lab" if arrives else None) and repr(copy) == repr(value)
-    assert lost == ([] if arrives else [f"{type(value).__name__}.origin"])
+    assert (copy.origin, repr(copy), lost) == ("lab", repr(value), [])
+    value.origin = threading.Lock()
+    returned.dumps(value, portable)
+    assert lost == [f"{type(value).__name__}.origin"]
+
+
+@pytest.mark.parametrize("kind", [*list(MAKERS)[: list(MAKERS).index("groups")], "number"])
+def test_a_stranger_s_value_has_its_class_and_attributes(kind, lost):
+    value = Celsius(20) if kind == "number" else MAKERS[kind]()
+    object.__setattr__(value, "origin", ["lab"])
+    keeps_private = kind in ("subclass", "large", "counter", "number")
+    if keeps_private:
+        value._scale = 2
+    data = returned.dumps(value, portable=True)
+    copy = results.read_untrusted(data, [Signal, Slotted])
+    assert (type(copy), repr(copy), copy.origin, lost) == (type(value), repr(value), ["lab"], [])
+    assert not keeps_private or copy._scale == 2
+    stand_ins.describe(data, {})
+
+
+@pytest.mark.parametrize("unit", [None, "mm"])
+def test_a_subclass_of_arrays_needs_allow(unit):
+    value = MAKERS["subclass"]()
+    vars(value).update({"unit": unit} if unit else {})
+    data = returned.dumps(value, portable=True)
+    with pytest.raises(pymw.UntrustedResult, match=r"allow=\[.*Signal"):
+        results.read_untrusted(data)
+    copy = results.read_untrusted(data, [Signal])
+    assert (type(copy), list(copy), copy.unit) == (Signal, [0, 1, 2], unit or "m")
 
 
 @pytest.mark.parametrize("portable", [False, True])
@@ -184,11 +210,25 @@ def test_a_returned_table_has_all_attributes_that_can_be_pickled(portable, lost)
     assert stand_ins.describe(data, {}).state["unit"] == "mm"
 
 
-@pytest.mark.parametrize("attributes", [{"sum": 1}, {"_mgr": 1}, {"index": 1}, {"f": int}, {1: 1}, [1]])
-def test_a_stranger_gives_a_table_only_data(attributes):
+@pytest.mark.parametrize(
+    ("make", "attributes"),
+    [
+        *(
+            (MAKERS["frame"], each)
+            for each in [{"sum": 1}, {"_mgr": 1}, {"index": 1}, {"f": int}, {1: 1}, [1]]
+        ),
+        (MAKERS["levels"], {"sortorder": 1}),
+        (MAKERS["index"], {"_data": 1}),
+        (MAKERS["masked"], {"_mask": 1}),
+        (MAKERS["counter"], {"__reduce__": 1}),
+        (lambda: np.ma.masked, {"unit": 1}),
+        (SimpleNamespace, {"unit": 1}),
+    ],
+)
+def test_a_stranger_adds_only_data(make, attributes):
     class Forged:
         def __reduce__(self):
-            return returned_parts.restore, (MAKERS["frame"](), attributes)
+            return returned_parts.restore, (make(), attributes)
 
     with pytest.raises(pymw.UntrustedResult):
         results.read_untrusted(returned.dumps(Forged(), portable=True))
@@ -241,8 +281,7 @@ def test_an_attribute_that_the_constructor_sets_again_is_not_lost(lost):
     returned.dumps(tally, portable=True)
     assert not lost
     tally.unit = "mm"
-    returned.dumps(tally, portable=True)
-    assert lost == ["Tally.unit"]
+    assert pickle.loads(returned.dumps(tally, portable=True)).unit == "mm"
     assert pickle.loads(pickling.dumps(tally)[0]).unit == "mm"
 
 
@@ -365,11 +404,11 @@ def test_a_copy_has_its_class_or_is_reported(kind, lost):
     value = SUBCLASSES[kind]()
     data, references = pickling.dumps(value)
     is_lost = type(pickle.loads(data)) is not type(value)
-    assert lost_classes.is_lost(value) == is_lost == (type(value) in references.lost_classes)
+    assert is_lost == (type(value) in references.lost_classes)
+    assert lost_classes.is_lost(value) == (is_lost or kind in ("number", "text"))
     for portable in (False, True):
         returned.dumps([value], portable)
-        is_reported = is_lost and kind not in ("number", "text")
-        assert set(lost) == ({f"{type(value).__name__}.__class__"} if is_reported else set())
+        assert set(lost) == ({f"{type(value).__name__}.__class__"} if is_lost else set())
         lost.clear()
 
 
@@ -381,12 +420,19 @@ def test_a_returned_subclass_of_a_number_keeps_its_class(portable):
     assert stand_ins.describe(data, {}) == {20.5: "a"}
 
 
-def test_a_lost_class_is_a_doubt_on_each_way(master):
+def test_a_task_gets_the_class_and_the_attributes_of_a_number(master):
     warmth = Celsius(20)
-    with pytest.warns(UserWarning, match="each Celsius as an instance of its base class"):
-        master.submit(lambda: warmth + 1).result()
-    with pytest.warns(UserWarning, match="each Label as an instance of its base class"):
-        master.submit(len, Label("a")).result()
+    warmth.place = "lab"
+    looking = master.submit(
+        lambda label: (type(warmth).__name__, warmth.place, type(label).__name__), Label("a")
+    )
+    assert looking.result() == ("Celsius", "lab", "Label")
+    assert len({Hashing(KeyPickler).hash(each) for each in (warmth, Celsius(20), np.float64(20))}) == 3
+
+
+def test_a_lost_class_is_a_doubt_on_each_way(master):
+    with pytest.warns(UserWarning, match="each Dice as an instance of its base class"):
+        master.submit(repr, Dice(1)).result()
     with pytest.warns(UserWarning, match="each Dice in the value of .* arrives as an instance of its base"):
         master.submit(lambda: [Dice(1)]).result()
 

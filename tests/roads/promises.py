@@ -714,14 +714,14 @@ def subclasses_of_libraries(trip: Trip) -> None:
         def call(argument):
             number, weights = argument
             begin(number)
-            assert (TALLY["debt"], PRICE.unit, WARMTH) == (-2, "EUR", 20)
+            assert (TALLY["debt"], PRICE.unit, WARMTH, type(WARMTH)) == (-2, "EUR", 20, Celsius)
             return int(WEIGHTS.sum()), int(weights.sum())
 
         driver.ARGUMENTS = [(number, weighted()) for number in driver.NUMBERS]
         driver.run(call)
     """)
     trip.expect([(14, 14)] * 4)
-    assert trip.output.count("each Celsius as an instance of its base class") == 1
+    assert "as an instance of its base class" not in trip.output
 
 
 @promise("what-travels.md#if-a-task-changes-a-variable")

@@ -46,6 +46,16 @@ def of(obj):
     return _layout_of(type(obj)).added_to(obj)
 
 
+def are_all_added(kind):
+    """Return whether a class is forgetful, and its library itself keeps no attributes in the instances."""
+    return bool(are_possible_in(kind)) and _layout_of(kind).is_empty
+
+
+def is_own_name(kind, name):
+    """Return whether the library of a forgetful class keeps something in its instances under this name."""
+    return name in _layout_of(kind).own_names
+
+
 def is_cached_property(kind, name):
     """Return whether a class computes an attribute, and may then keep it in the instance."""
     member = getattr(kind, name, None)
@@ -81,21 +91,22 @@ class _Layout(object):
         bases = [cls for cls in kind.__mro__ if _package_of(cls) == library]
         self._has_dictionary = bool(kind.__dictoffset__)
         self._slots = [name for cls in kind.__mro__ if cls not in bases for name in _slots_of(cls)]
-        self._own_names = set([name for cls in bases for name in _OWN_NAMES.get(cls.__name__, ())])
+        self.own_names = set([name for cls in bases for name in _OWN_NAMES.get(cls.__name__, ())])
         self._is_table = hasattr(bases[0], "_internal_names_set")
         if self._is_table:
-            self._own_names.update(bases[0]._internal_names_set, _UNLISTED_OF_TABLES)
+            self.own_names.update(bases[0]._internal_names_set, _UNLISTED_OF_TABLES)
         # An Index or a masked array has private attributes that its library does not list.
         self._owns_private = library in ("numpy", "pandas") and len(bases) > 1 and not self._is_table
+        self.is_empty = len(bases) == 1 and library in ("collections", "numpy")
 
     def added_to(self, obj):
         """Return the program's attributes of an instance."""
         entries = self._entries_of(obj)
-        if self._own_names.issuperset(entries):  # the quick way for most instances
+        if self.own_names.issuperset(entries):  # the quick way for most instances
             return {}
         added = {}
         for name, value in list(entries.items()):
-            if name not in self._own_names and isinstance(name, str) and not self._is_own(obj, name, value):
+            if name not in self.own_names and isinstance(name, str) and not self._is_own(obj, name, value):
                 added[name] = value
         return added
 
@@ -114,7 +125,7 @@ class _Layout(object):
 
     def _is_own(self, obj, name, value):
         if self._owns_private and name.startswith("_"):
-            self._own_names.add(name)  # so that the next instance takes the quick way
+            self.own_names.add(name)  # so that the next instance takes the quick way
             return True
         if self._is_table and name in obj._metadata:  # pandas pickles these
             return True

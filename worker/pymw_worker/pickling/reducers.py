@@ -79,15 +79,17 @@ class Forms(object):
         is_mutable = not is_value and (reducer in (None, _method) or reducer in _CHANGEABLE)
         if reducer is None and not is_value:
             reducer = instances.reducer(kind, self.copies)
-        if reducer is not None and self._adds_attributes_to(kind):
-            reducer = returned_parts.of_tables(reducer, self._can_add, self.sent_attributes)
+        if kind in self.forgetful and (reducer is not None or kind not in pickle.dispatch_table):
+            reducer = self.with_data(reducer)
         if reducer is not None:
             self.table[kind] = reducer
         return is_mutable or issubclass(kind, BaseException)
 
-    def _adds_attributes_to(self, kind):
-        is_possible = self._can_add is not None and sys.version_info >= (3, 8)
-        return is_possible and kind in self.forgetful and returned_parts.is_table(kind)
+    def with_data(self, reducer):
+        """Return a form with an object's added attributes, if possible. None stands for its own pickle."""
+        if self._can_add is None or sys.version_info < (3, 8):
+            return reducer
+        return returned_parts.with_data(reducer or _own_pickle, self._can_add, self.sent_attributes)
 
     def _reducer(self, kind):
         if raised.has_form(kind):
@@ -122,6 +124,10 @@ def _library_reducer(kind):
         if reducer is not None:
             return reducer
     return None
+
+
+def _own_pickle(obj):
+    return obj.__reduce_ex__(3)  # values.PROTOCOL
 
 
 def _moment(moment):

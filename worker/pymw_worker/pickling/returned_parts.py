@@ -7,8 +7,9 @@ Values without such parts keep their bytes. Whatever is still lost is reported (
 """
 
 import sys
+import types
 
-from pymw_worker.pickling import added_attributes
+from pymw_worker.pickling import added_attributes, state_comparison
 
 _OF_BASES = ("numpy", "builtins")
 _NUMBER_KINDS = "biufcSU"  # of dtypes
@@ -25,36 +26,58 @@ def has_state(reduction):
     return len(reduction) > 2 and reduction[2] is not None
 
 
-def is_table(kind):
-    """Return whether a class is DataFrame or Series, or derived from one."""
-    pandas = sys.modules.get("pandas")
-    return hasattr(pandas, "Series") and issubclass(kind, (pandas.DataFrame, pandas.Series))
-
-
 def is_data(kind, name, value):
-    """Return whether a stranger may give a table this attribute: it is public, and hides no member."""
-    if name.startswith("_") or [cls for cls in type(value).__mro__ if "__call__" in vars(cls)]:
+    """Return whether a stranger may give an object this attribute: it hides no member, and is not private.
+
+    A private one is accepted if the library keeps none of its own in such objects.
+    """
+    if [cls for cls in type(value).__mro__ if "__call__" in vars(cls)] or name.startswith("__"):
+        return False
+    if name.startswith("_") and not (added_attributes.are_all_added(kind) or numpy_base(kind)):
         return False
     members = [vars(cls)[name] for cls in kind.__mro__ if name in vars(cls)]
-    return not [member for member in members if hasattr(type(member), "__get__")]
+    hidden = [member for member in members if hasattr(type(member), "__get__")]
+    return not [member for member in hidden if not _is_slot(member)]
 
 
-def of_tables(reducer, can_pickle, sent):
-    """Return a table's reducer that adds the attributes which readers accept from strangers.
+def _is_slot(member):
+    """Return whether a class's member is one of its `__slots__`, and no field of a compiled class."""
+    return type(member) is types.MemberDescriptorType and "__slots__" in vars(member.__objclass__)
+
+
+def with_data(reducer, can_pickle, sent):
+    """Return a reducer that adds the attributes which readers accept from strangers.
 
     Args:
-        sent: gets (id of the table, name) for each of them.
+        sent: gets (id of the object, name) for each of them.
     """
 
-    def reduce_table(table):
-        reduction, attributes = reducer(table), {}
-        for name, value in added_attributes.of(table).items():
-            if not has_state(reduction) and is_data(type(table), name, value) and can_pickle(value):
+    def reduce_with_data(obj):
+        reduction, attributes = reducer(obj), {}
+        for name, value in _added_to(obj).items():
+            if is_data(type(obj), name, value) and can_pickle(value):
                 attributes[name] = value
-                sent.add((id(table), name))
-        return with_attributes(reduction, attributes) if attributes else reduction
+        if attributes and has_state(reduction) and _is_pickled_as_array(type(obj)):
+            plain_class = sys.modules["numpy"].ndarray
+            reduction = as_subclass, (type(obj), plain_class.view(obj, plain_class))
+        if not attributes or has_state(reduction):
+            return reduction
+        sent.update([(id(obj), name) for name in attributes])
+        return with_attributes(reduction, attributes)
 
-    return reduce_table
+    return reduce_with_data
+
+
+def _added_to(obj):
+    if added_attributes.are_possible_in(type(obj)):
+        return added_attributes.of(obj)
+    return state_comparison.attributes(obj)  # of a number
+
+
+def _is_pickled_as_array(kind):
+    """Return whether a class is derived from numpy's array, and its pickle has no more than a plain one."""
+    numpy = sys.modules.get("numpy")
+    return hasattr(numpy, "ndarray") and kind.__reduce__ is numpy.ndarray.__reduce__
 
 
 def numpy_base(kind):
@@ -105,7 +128,9 @@ def restore(made, attributes):
 
 
 def as_subclass(cls, plain):
-    """Return one of numpy's numbers or strings as an instance of a subclass, whose own code does not run."""
+    """Return a number, string or array of numpy as an instance of a subclass, without its constructor."""
+    if type(plain) is sys.modules["numpy"].ndarray:
+        return plain.view(cls)
     return type(plain).__new__(cls, plain)
 
 

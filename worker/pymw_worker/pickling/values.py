@@ -247,7 +247,7 @@ class _Survey(object):
                     return None
                 changeable[kind] = forms.learn(kind)
                 if kind not in pickle.dispatch_table and _is_number_subclass(obj):
-                    forms.table[kind], changeable[kind] = _number, False
+                    forms.table[kind], changeable[kind] = _form_of_numbers(forms), False
                 may_run_code = forms.copies is not None
                 if may_run_code and kind not in forms.table and lost_classes.is_lost(obj):
                     omitted_attributes.report_class(kind)
@@ -278,10 +278,17 @@ def _is_number_subclass(obj):
     return returned_parts.is_plain_number(kind) and returned_parts.keeps_class(obj)
 
 
-def _number(number):
-    for name in getattr(number, "__dict__", ()):
-        omitted_attributes.report_name("%s.%s" % (type(number).__name__, name))
-    return returned_parts.of_number(number)
+def _form_of_numbers(forms):
+    with_data = forms.with_data(returned_parts.of_number)
+
+    def reduce_number(number):
+        reduction = with_data(number)
+        for name in getattr(number, "__dict__", ()):
+            if (id(number), name) not in forms.sent_attributes:
+                omitted_attributes.report_name("%s.%s" % (type(number).__name__, name))
+        return reduction
+
+    return reduce_number
 
 
 class _RememberingSurvey(_Survey):

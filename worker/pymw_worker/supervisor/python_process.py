@@ -144,7 +144,7 @@ class PythonProcess(object):
         return launch.begin(bundle, arguments, self._files, [path for _, path in data])
 
     def _data_files(self):
-        """Return the name in the task's folder and the path of each data file that comes beside the bundle."""
+        """Return the name in the task's folder and the path of each data file beside the bundle."""
         return [(name, self._slot.resolve(source)) for name, source in self._options.data]
 
     def _variables(self, bundle, scratch):

@@ -12,7 +12,7 @@ from types import SimpleNamespace
 from typing import Any
 
 import cloudpickle
-from pymw_worker.pickling import added_attributes
+from pymw_worker.pickling import added_attributes, returned_parts, state_comparison
 
 from pymw.programs.changes.immutable import ATOMS
 from pymw.programs.pickles.pickled_call import PickledCall
@@ -24,6 +24,11 @@ _warnings = doubts.Doubts()
 def are_possible_in(kind: type) -> bool:
     """Return whether the instances of a class need `Sender.completed`."""
     return bool(added_attributes.are_possible_in(kind))
+
+
+def is_number_subclass(obj: Any) -> bool:
+    """Return whether the instances of an object's class need `Sender.of_number`."""
+    return returned_parts.numpy_base(type(obj)) is not None and returned_parts.keeps_class(obj)
 
 
 class Sender:
@@ -43,6 +48,11 @@ class Sender:
     def completed(self, obj: Any, reduction: tuple[Any, ...]) -> tuple[Any, ...]:
         """Return the reduction of an instance, with the attributes that it has omitted."""
         return self._with_attributes(obj, reduction, added_attributes.of(obj))
+
+    def of_number(self, number: Any) -> tuple[Any, ...]:
+        """Return the reduction of an instance of a subclass of numpy's numbers, with class and attributes."""
+        attributes = state_comparison.attributes(number)
+        return self._with_attributes(number, returned_parts.of_number(number), attributes)
 
     def of_routine(self, routine: Any, reduction: tuple[Any, ...]) -> tuple[Any, ...]:
         """Return the reduction of a compiled routine to its name, with the attributes that it has been given.

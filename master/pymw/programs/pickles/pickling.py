@@ -259,6 +259,8 @@ class ProgramPickler(cloudpickle.Pickler):  # type: ignore[misc]
                 self._reducers[kind] = _reduce_molecule_for_keys if self.is_for_keys else molecules.whole
             if self._reducers[kind] is None and added_attributes.are_possible_in(kind):
                 self._omitting_types.add(kind)
+            if self._reducers[kind] is None and added_attributes.is_number_subclass(obj):
+                self._reducers[kind] = self._added_attributes.of_number
         reducer = self._reducers[kind]
         if self._large_data is not None:
             reduction = self._large_data.reduced(obj, self._protocol, reducer)

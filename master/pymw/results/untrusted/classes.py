@@ -17,7 +17,7 @@ from importlib.util import find_spec
 from types import FunctionType, GetSetDescriptorType, MappingProxyType
 from typing import Any
 
-from pymw_worker.pickling import raised
+from pymw_worker.pickling import added_attributes, raised
 
 from pymw.results.untrusted import accounting, exceptions, functions, libraries, program_classes
 from pymw.results.untrusted.hashing import Hashing
@@ -82,11 +82,16 @@ def _is_method(cls: type, name: str) -> bool:
 
 
 class Classes:
-    """Builds instances of the classes that the user allows, and of those that are data."""
+    """Builds instances of the classes that the user allows, and of those that are data.
+
+    Attributes:
+        arrays: The subclasses of numpy's array that the user allows. numpy_values.py builds those.
+    """
 
     def __init__(self, allow: Iterable[Callable[..., Any] | str]) -> None:
         """Allow classes, functions, and libraries by name. Raises TypeError for anything else."""
         self._classes: dict[Key, type] = {}
+        self.arrays: dict[Key, type] = {}
         self._functions = set[Any]()
         self._libraries = set[str]()
         self._bases: dict[type, type] = {}
@@ -96,6 +101,8 @@ class Classes:
         for each in allow:
             if isinstance(each, str):
                 self._allow_library(each)
+            elif isinstance(each, type) and _is_array(each):
+                self.arrays[each.__module__, each.__qualname__] = each
             elif isinstance(each, type):
                 self._admit(each)
                 self._named.add(each)
@@ -281,9 +288,18 @@ def _tuple(cls: type, args: tuple[Any, ...]) -> Any:
     raise refusal(name_of(cls), "with arguments for its __new__")
 
 
+def _is_array(cls: type) -> bool:
+    """Return whether a class is derived from numpy's array, and is pickled like that."""
+    if libraries.new(cls) is not None or not added_attributes.are_all_added(cls):
+        return False
+    return raised.built_in(cls) is getattr(sys.modules.get("numpy"), "ndarray", None)
+
+
 def can_be_allowed(cls: type) -> bool:
     """Return whether instances could be built if the user allowed the class."""
     if type(static(type(cls), "__getattribute__")) is FunctionType:  # which would be asked for each attribute
+        return True
+    if _is_array(cls):
         return True
     try:
         _built_in_base(cls)

@@ -30,7 +30,7 @@ from pymw.results.untrusted.hashing import Hashing
 from pymw.results.untrusted.libraries import name_of
 from pymw.results.untrusted.limits import Budget, Limits, size_of
 from pymw.results.untrusted.nesting import check_depth, contents_with, own_contents
-from pymw.results.untrusted.numpy_values import Arrays
+from pymw.results.untrusted.numpy_values import Arrays, is_plain_array
 from pymw.results.untrusted.placeholders import Arguments, Key, Name, Placeholder, Unfinished, refusal
 from pymw.results.untrusted.program_classes import (
     definer,
@@ -106,8 +106,8 @@ class Interpreter(BasicOpcodes):
         self._found: dict[Key, type | None] = {}
         self._incomplete: dict[int, Any] = {}  # by id; instances that have no attributes yet and need some
         self._errors: list[BaseException] = []
-        self._added: list[Any] = []  # the values of tables' attributes, which `_contents` does not reach
-        self._arrays = Arrays(self._budget)
+        self._added: list[Any] = []  # the values of added attributes, which `_contents` does not reach
+        self._arrays = Arrays(self._budget, allowed=classes.arrays)
 
     def read(self) -> Any:
         """Return the value of the pickle.
@@ -285,7 +285,8 @@ class Interpreter(BasicOpcodes):
         if called.key == _UNKNOWN_PART and args and type(args[0]) is str:
             raise refusal(args[0], "that PyMW would lose")
         if called.key == returned_parts.AS_SUBCLASS:
-            return returned_parts.as_subclass(*args)
+            is_array = is_plain_array(args[-1])
+            return self._arrays.as_subclass(*args) if is_array else returned_parts.as_subclass(*args)
         if called.key == _SUBCLASS:
             args = self._with_classes(args)
         elif isinstance(args, Arguments) and called.key not in _TAKE_NAMES:
@@ -363,9 +364,9 @@ class Interpreter(BasicOpcodes):
             self._classes.furnish(made, state)
         self._incomplete.pop(id(made), None)
 
-    def _restore(self, table: Any, attributes: Any) -> None:
-        """Give a table the attributes that the task has added to it."""
-        returned_parts.restore(table, attributes)
+    def _restore(self, made: Any, attributes: Any) -> None:
+        """Give an object the attributes that the task has added to it."""
+        returned_parts.restore(made, attributes)
         self._budget.take(_ATTRIBUTE * len(attributes))
         self._added += attributes.values()
 

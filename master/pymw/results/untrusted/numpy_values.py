@@ -10,11 +10,12 @@ from __future__ import annotations
 import importlib
 import math
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from functools import lru_cache
 from typing import Any
 
 from pymw_worker.pickling import arrays
+from pymw_worker.pickling.added_attributes import are_all_added
 
 from pymw.errors import UntrustedResult
 from pymw.results.untrusted import accounting, libraries
@@ -49,15 +50,23 @@ _ARRAY, _DTYPE = 400, 400  # bytes of memory that an array, or a field of a dtyp
 Shape = tuple[int, ...]
 
 
+def is_plain_array(value: Any) -> bool:
+    """Return whether a value is numpy's array, and of no subclass."""
+    return numpy is not None and type(value) is numpy.ndarray
+
+
 class Arrays:
     """Builds the numpy values in one pickle, within that pickle's budget.
 
     With `objects`, an array of objects may also come as numpy itself writes it, with a list as its state.
-    Otherwise only the workers' form is accepted.
+    Otherwise only the workers' form is accepted. `allowed` has the subclasses that the user allows.
     """
 
-    def __init__(self, budget: Budget, objects: bool = False) -> None:
+    def __init__(
+        self, budget: Budget, objects: bool = False, allowed: Mapping[Key, type] | None = None
+    ) -> None:
         self._budget = budget
+        self._allowed = allowed or {}
         self._objects = objects
         self._array_depths: dict[int, int] = {}  # of arrays of objects, by id
         # Of structures, by id: the dtype, how deep it is, and how many fields are in it.
@@ -240,20 +249,37 @@ class Arrays:
         """numpy's _reconstruct: an array that gets its contents later."""
         if not isinstance(kind, Name):
             raise refusal("an array of an unknown class")
+        return Unfinished(self._empty(kind))
+
+    def as_subclass(self, kind: Any, plain: Any) -> Any:
+        """Return a plain array as an instance of the class of this name. Raises UntrustedResult."""
+        if not isinstance(kind, Name) or plain.dtype.hasobject:
+            raise refusal("a subclass of arrays", "with objects or without a name")
+        cls = type(self._empty(kind))
+        if cls.__name__ == "chararray" and plain.dtype.kind not in "SU":
+            raise ValueError("invalid array of texts")
+        return plain.view(cls)
+
+    def _empty(self, kind: Name) -> Any:
+        """Return an empty array of the class of this name. Raises UntrustedResult."""
         if kind.key == ("numpy.char", "chararray"):
             # Since numpy 2.5 the public name warns, and the program may have made warnings errors.
             texts = vars(numpy.char).get("chararray") or loaded("numpy._core.defchararray", "chararray")
             if texts is not None:
-                return Unfinished(numpy.zeros(0, "S1").view(texts))
+                return numpy.zeros(0, "S1").view(texts)
         if kind.key == ("numpy", "memmap"):  # without a file, as pickle itself returns it
-            return Unfinished(numpy.zeros(0, "b1").view(numpy.memmap))
+            return numpy.zeros(0, "b1").view(numpy.memmap)
+        if kind.key in self._allowed:  # its __array_finalize__ runs
+            return numpy.zeros(0, "b1").view(self._allowed[kind.key])
         if kind.key != ("numpy", "ndarray"):
             libraries.import_described(kind.key[0])
             cls = loaded(*kind.key)
             if cls is None or not issubclass(cls, numpy.ndarray) or not libraries.is_kind_of_data(cls):
-                raise refusal(kind.name, "as an array")
-            return Unfinished(numpy.zeros(0, "b1").view(cls))
-        return Unfinished(numpy.zeros(0, "b1"))
+                # Without a word on how it is used, the message suggests allow=.
+                is_simple = cls is not None and issubclass(cls, numpy.ndarray) and are_all_added(cls)
+                raise refusal(kind.name, "" if is_simple else "as an array")
+            return numpy.zeros(0, "b1").view(cls)
+        return numpy.zeros(0, "b1")
 
     def _array_from_buffer(self, data: Any, dtype: Any, shape: Any, order: Any, axes: Any = None) -> Any:
         """Build an array of protocol 5, which has `axes` if its order is neither C's nor Fortran's."""

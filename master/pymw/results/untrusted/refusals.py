@@ -132,6 +132,12 @@ class Tolerant(StandInReader):
         except UntrustedResult as error:
             self._refused(error, None, ())
 
+    def _restore(self, made: Any, attributes: Any) -> None:
+        if type(made) is StandIn:
+            made.complete(attributes)
+        else:
+            super()._restore(made, attributes)
+
     def _complete(self, made: Any, state: Any) -> None:
         if type(made) is StandIn:
             named = self._class_named(made.class_name)

@@ -193,9 +193,9 @@ class Rehearsal(Interpreter):
         super()._furnish(made, state)
         self._link(made, [state])
 
-    def _restore(self, table: Any, attributes: Any) -> None:
-        super()._restore(table, attributes)
-        self._link(table, attributes.values())
+    def _restore(self, made: Any, attributes: Any) -> None:
+        super()._restore(made, attributes)
+        self._link(made, attributes.values())
 
     def _complete(self, made: Any, state: Any) -> None:
         super()._complete(made, state)

@@ -14,7 +14,7 @@ side_by_side := -n 6 --dist loadfile --no-loadscope-reorder
 times = --durations=10 --times=build/$@-times.tsv
 
 .PHONY: help demo quick test test-all test-workflow soak coverage fault-matrix reach machines figures check docs programs clean
-.PHONY: endurance release-check compare equal-wheels beyond-ci
+.PHONY: endurance release-check compare features equal-wheels beyond-ci
 .DEFAULT_GOAL := help
 
 help:
@@ -32,7 +32,8 @@ help:
 	@echo 'make machines  boot whole computers in QEMU, cut their power, and write docs/contributors/reach.md'
 	@echo 'make endurance  let a project work for years in minutes, and fail if anything piles up'
 	@echo 'make release-check  what a release needs beyond CI: make equal-wheels, make endurance, make compare, make machines and make beyond-ci'
-	@echo 'make compare  fail if an ordinary program costs more than in the last release (ARGS=rounds: only that one)'
+	@echo 'make compare  fail if an ordinary program or a feature costs more than in the last release (ARGS=rounds: only that program)'
+	@echo 'make features  time each feature beside its peer, the worst ratio first (ARGS="map joblib": only those)'
 	@echo 'make figures  run the benchmarks, and write docs/contributors/figures.md (ARGS=starts: only that table)'
 	@echo 'make check   lint, formatting, types, and the worker'"'"'s Python 2.5 subset'
 	@echo 'make docs    build the web site with the API reference, in build/site'
@@ -92,6 +93,14 @@ release-check: equal-wheels endurance compare machines beyond-ci
 compare:
 	@scripts/setup test-all
 	$(run) benchmarks.compare $(ARGS)
+ifndef ARGS
+	@scripts/libraries models
+	$(run) benchmarks.features --against
+endif
+
+features:
+	@scripts/setup test-all
+	$(run) benchmarks.features $(ARGS)
 
 endurance:
 	@scripts/setup test

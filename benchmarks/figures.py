@@ -26,7 +26,6 @@ TIME_LIMIT = 2700  # seconds for one table; `traffic` watches its clients for ov
 # The module and the arguments that print each table. The quick ones come first.
 COMMANDS = {
     "portable": "agreement portable",
-    "cores": "masters",
     "wasi": "wasi",
     "server": "project_server",
     "starts": "starts",
@@ -36,11 +35,13 @@ COMMANDS = {
     "programs": "real_programs --rounds 4 --without-dask cross_val_score emcee_astropy new_weights",
     "submits": "cliffs --medians *submit* apply_async*",
     "maps": "cliffs --medians map* Pool* joblib*",
+    "features": "features",
     "ordinary": "compare --pool",
     "wasi-numpy": "wasi_numpy",
     "traffic": "volunteer_bytes",
 }
-ONLY_BY_NAME = ("ordinary", "wasi-numpy", "traffic")  # each would take `make figures` beyond its 45 minutes
+# Each would take `make figures` beyond its 45 minutes.
+ONLY_BY_NAME = ("features", "ordinary", "wasi-numpy", "traffic")
 
 
 class Headline(NamedTuple):

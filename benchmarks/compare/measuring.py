@@ -72,6 +72,8 @@ class Version:
         folders = [str(self._root / name) for name in _PACKAGE_FOLDERS]
         self._variables = {**os.environ, "PYTHONPATH": os.pathsep.join(folders)}
         self._variables["XDG_CACHE_HOME"] = str(self._folder / "cache")
+        self._variables["PATH"] = os.pathsep.join([str(Path(sys.executable).parent), os.environ["PATH"]])
+        self._variables.pop("PYTHONDONTWRITEBYTECODE", None)
         packages = [package for folder in folders for package in Path(folder).glob("pymw*")]
         subprocess.run([sys.executable, "-m", "compileall", "-qq", *packages], check=False, timeout=_PATIENCE)
 
@@ -110,12 +112,23 @@ class Version:
         return directory, process.pid
 
     def measure(self, program: str, place: str, scale: int, most_seconds: float) -> Cost:
-        """Run a program in an empty directory. Stop it when it has taken `most_seconds` of processor time."""
-        where, project = self._project if place == CLIENT else (place, None)
-        command = [*dies_with_us(), sys.executable, str(FOLDER / f"{program}.py"), str(scale), where]
-        with tempfile.TemporaryDirectory(dir=self._folder) as folder, tempfile.TemporaryFile() as output:
+        """Run an ordinary program in an empty directory."""
+        where = self._project[0] if place == CLIENT else place
+        command = [sys.executable, str(FOLDER / f"{program}.py"), str(scale), where]
+        with tempfile.TemporaryDirectory(dir=self._folder) as folder:
+            return self.run(command, Path(folder), most_seconds, has_project=place == CLIENT)
+
+    def run(self, command: list[str], folder: Path, most_seconds: float, has_project: bool = False) -> Cost:
+        """Run a command in a directory. Stop it when it has taken `most_seconds` of processor time.
+
+        With `has_project`, $PROJECT names the project's directory, and its server and client count, too.
+        """
+        directory, project = self._project if has_project else ("", None)
+        variables = {**self._variables, "PROJECT": directory}
+        command = [*dies_with_us(), *command]
+        with tempfile.TemporaryFile() as output:
             meter = _Meter(project)
-            process = subprocess.Popen(command, cwd=folder, env=self._variables, stdout=output, stderr=output)
+            process = subprocess.Popen(command, cwd=folder, env=variables, stdout=output, stderr=output)
             has_ended = meter.watch(process, most_seconds)
             output.seek(max(0, output.tell() - 2000))
             printed = output.read().decode("utf-8", "replace")

@@ -27,11 +27,11 @@ def test_a_table_that_fails_stays_as_it_is_and_the_next_is_written(tmp_path: Pat
     for path in (PAGE, README):
         shutil.copy(ROOT / path, tmp_path / path)
     (tmp_path / "benchmarks").mkdir()
-    (tmp_path / "benchmarks/masters.py").write_text(MAPS + "raise SystemExit(1)", encoding="utf-8")
+    (tmp_path / "benchmarks/starts.py").write_text(MAPS + "raise SystemExit(1)", encoding="utf-8")
     (tmp_path / "benchmarks/cliffs.py").write_text(MAPS, encoding="utf-8")
 
-    with pytest.raises(SystemExit, match=r"FAILED.*: cores$"):
-        figures.renew(["cores", "maps"], tmp_path)
+    with pytest.raises(SystemExit, match=r"FAILED.*: starts$"):
+        figures.renew(["starts", "maps"], tmp_path)
 
     assert figures.replaced(tmp_path / PAGE, "maps", []) == figures.replaced(ROOT / PAGE, "maps", [])
     written = figures.marked((tmp_path / PAGE).read_text(encoding="utf-8"), "maps")[0]

@@ -3,7 +3,6 @@
 import os
 import random
 import re
-import resource
 from pathlib import Path
 
 import numpy
@@ -22,9 +21,6 @@ MASTER = """    with pymw.Master("multicore", files=["minilm/"], run="embeddings
         vectors = list(master.map(embed, texts))
 """
 IN_A_LOOP = "    vectors = list(map(embed, texts))\n"
-IN_A_POOL = """    with __import__("multiprocessing").Pool(2) as pool:
-        vectors = pool.map(embed, texts)
-"""
 BY_NAME = "sentence-transformers/all-MiniLM-L6-v2"
 
 
@@ -102,22 +98,6 @@ def test_the_example_runs_on_a_volunteer_and_repeats_nothing(study, lab, monkeyp
     (study / "texts" / "new.txt").write_text("One more text.", encoding="utf-8")
     assert numpy.array_equal(vectors_of(study, on_volunteers)[:-1], expected)
     assert books.made(lab) != made and large_downloads(lab) == downloads
-
-
-@models.needs_models
-def test_the_example_costs_little_more_than_a_standard_pool(study):
-    def seconds_of(program):
-        before = resource.getrusage(resource.RUSAGE_CHILDREN)
-        vectors_of(study, program, ORT_INTRA_OP_NUM_THREADS="1")
-        after = resource.getrusage(resource.RUSAGE_CHILDREN)
-        return after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
-
-    in_a_pool = EXAMPLE.replace(MASTER, IN_A_POOL)
-    seconds_of(in_a_pool)  # Python compiles the libraries
-    theirs = seconds_of(in_a_pool)
-    ours = seconds_of(EXAMPLE.replace('"multicore",', '"multicore", max_workers=2,'))
-    print(f"processor seconds: {ours:.1f}, against {theirs:.1f}")
-    assert ours <= 1.5 * theirs
 
 
 GLOBAL_MODEL = f"""

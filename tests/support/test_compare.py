@@ -5,6 +5,7 @@ import pytest
 from benchmarks.compare import catalogue
 from benchmarks.compare.measuring import RIGHT, STOPPED, WRONG, Cost
 from benchmarks.compare.verdicts import Costs, faults
+from benchmarks.features.catalogue import FEATURES
 
 USUAL = Cost(RIGHT, 2.0, 100.0)
 
@@ -28,3 +29,12 @@ def test_what_fails_at_the_larger_size(ours, release, is_cost_needed, expected):
 
 def test_the_catalogue_names_only_programs_that_exist():
     assert {*catalogue.ON_CLIENT, *catalogue.NEEDED_COSTS} <= set(catalogue.PROGRAMS)
+
+
+def test_each_feature_has_its_own_name_and_two_different_programs_that_compile():
+    assert len({feature.name for feature in FEATURES}) == len(FEATURES)
+    for feature in FEATURES:
+        ours, peer = feature.sides(20)
+        assert (ours.command, ours.files) != (peer.command, peer.files), feature.name
+        for side in (ours, peer):
+            compile(side.files.get("program.py", ""), feature.name, "exec")

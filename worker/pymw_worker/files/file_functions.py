@@ -10,7 +10,7 @@ import sys
 
 from pymw_worker.files import file_watch, withheld
 from pymw_worker.files.path_strings import comparable, in_type_of
-from pymw_worker.system import interpreters
+from pymw_worker.system import interpreters, shell_pythons
 
 _LISTING = ("listdir", "scandir")
 _OPENING = ("open", "_builtin_open", "bltn_open", "_dlopen", "connect")
@@ -172,6 +172,7 @@ class _Redirected(object):
         """Call a function that takes a pattern, or a line for the shell."""
         if self._name == "system":
             _show_command(places, args[:1])
+            args = tuple([shell_pythons.prepared_line(line)[0] for line in args])
         elif comparable((args + (None,))[0]):
             pattern = comparable(args[0])
             if not kwargs.get("recursive"):
@@ -312,11 +313,14 @@ def _starting(initialize):
             args = [active[0].find(word) for word in args]
         if active and not options.get("cwd"):
             _show_command(active[0], args if isinstance(args, (list, tuple)) else [args])
+        surroundings = options.get("cwd"), options.get("env")
+        if active and not more and options.get("shell") and isinstance(args, str):
+            args, options["env"] = shell_pythons.prepared_line(args, *surroundings)
         words = _words_of(args) if active and not more and not options.get("shell") else []
         if not words or options.get("executable"):
             return initialize(self, args, *more, **options)
-        surroundings = options.get("cwd"), options.get("env")
         runnable = interpreters.runnable(words, *surroundings)
+        runnable, options["env"] = shell_pythons.prepared(runnable, *surroundings)
         try:
             return initialize(self, args if runnable is words else runnable, **options)
         except OSError:

@@ -23,26 +23,32 @@ def runnable(words, folder=None, variables=None):
     """
     if names.SLOT_VARIABLE not in os.environ or not words:  # elsewhere, it runs as in the program
         return words
-    program = _as_string(words[0])
-    path = _find(program, folder, variables)
-    if path is None:
-        return [sys.executable] + list(words[1:]) if _is_python(program) else words
-    interpreter = _unusable_interpreter(path, folder, variables)
-    if interpreter and _is_python(interpreter[0]):
-        return [sys.executable] + interpreter[1:] + [os.path.abspath(path)] + list(words[1:])
-    return words
+    program = as_string(words[0])
+    python = unusable_python(program, folder, variables)
+    if not python:
+        return words
+    script = find(program, folder, variables)
+    return [sys.executable] + python[1:] + ([os.path.abspath(script)] if script else []) + list(words[1:])
+
+
+def unusable_python(program, folder=None, variables=None):
+    """Return the Python that a program is, or names in its first line with options, if it cannot be run."""
+    path = find(program, folder, variables)
+    words = _unusable_interpreter(path, folder, variables) if path else [program]
+    return words if words and _is_python(words[0]) else []
 
 
 def obstacle(program, folder=None, variables=None):
     """Return a sentence that names a script's unusable interpreter, or "". The system blames the script."""
-    path = _find(_as_string(program), folder, variables)
+    path = find(as_string(program), folder, variables)
     interpreter = path and _unusable_interpreter(path, folder, variables)
     if not interpreter:
         return ""
     return "its first line names %s, which is missing or forbidden on this computer" % interpreter[0]
 
 
-def _as_string(word):
+def as_string(word):
+    """Return a word of a command line as this Python's kind of string."""
     return getattr(os, "fsdecode", text.to_bytes)(word)  # Python 2 has paths as bytes
 
 
@@ -61,12 +67,12 @@ def _unusable_interpreter(script, folder, variables):
         words = words[2:] if words[1:2] == ["-S"] else words[1:]
     if not words or words[0].startswith("-") or "=" in words[0]:  # only env knows what these mean
         return []
-    if os.name == "nt" or _find(words[0], folder, variables) is None:  # Windows reads no first lines
+    if os.name == "nt" or find(words[0], folder, variables) is None:  # Windows reads no first lines
         return words
     return []
 
 
-def _find(program, folder, variables):
+def find(program, folder, variables):
     """Return the path of a program that the task may run; None if there is none."""
     folders = [""]
     if not os.path.dirname(program):
@@ -76,8 +82,8 @@ def _find(program, folder, variables):
         folders, suffixes = [""] + folders, [".exe", ""]
     for directory in folders:
         for suffix in suffixes:
-            path = os.path.join(_as_string(folder or ""), directory, program + suffix)
-            if _start_of(path) is not None and _original(os.access)(path, os.X_OK):  # it ignores the sandbox
+            path = os.path.join(as_string(folder or ""), directory, program + suffix)
+            if _start_of(path) is not None and original(os.access)(path, os.X_OK):  # it ignores the sandbox
                 return path
     return None
 
@@ -85,12 +91,12 @@ def _find(program, folder, variables):
 def _start_of(path):
     """Return the first bytes of a plain file as a string; None if it cannot be read."""
     try:
-        descriptor = _original(os.open)(path, os.O_RDONLY | getattr(os, "O_NONBLOCK", 0))
+        descriptor = original(os.open)(path, os.O_RDONLY | getattr(os, "O_NONBLOCK", 0))
     except (EnvironmentError, ValueError):
         return None
     try:
         try:
-            return _as_string(os.read(descriptor, _LONGEST_LINE))
+            return as_string(os.read(descriptor, _LONGEST_LINE))
         except UnicodeError:  # a compiled program on Windows
             return ""
         except EnvironmentError:  # a folder
@@ -99,6 +105,6 @@ def _start_of(path):
         os.close(descriptor)
 
 
-def _original(function):
+def original(function):
     """Return a function of `os` without file_functions.py, which would report our looks as the task's."""
     return getattr(function, "original", function)

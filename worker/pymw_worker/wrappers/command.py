@@ -12,7 +12,7 @@ import threading
 import types
 
 from pymw_worker import errors, names, text
-from pymw_worker.system import durable, interpreters
+from pymw_worker.system import durable, interpreters, shell_pythons
 
 # {x}, {1} and {}, also with a format such as {x:.3f}; {{x}} is the text {x}. Other braces stay as they are.
 FIELD = re.compile("\\{\\{([A-Za-z_]\\w*|[0-9]*)\\}\\}|\\{([A-Za-z_]\\w*|[0-9]*)(:[^{}\\s]*)?\\}")
@@ -271,10 +271,11 @@ def _run(line, program, is_for_shell, to_repeat):
 
         return python_program.run(line, program, to_repeat)
     is_for_cmd = is_for_shell and os.name == "nt"
+    words, _ = shell_pythons.prepared(interpreters.runnable([program] + line[1:]))
     nothing = open(os.devnull, "rb")
     try:
         process = subprocess.Popen(
-            line[0] if is_for_cmd else interpreters.runnable([program] + line[1:]),
+            line[0] if is_for_cmd else words,
             shell=is_for_cmd,
             stdin=nothing,
             stdout=subprocess.PIPE,

@@ -1,5 +1,7 @@
 """Own cores refuse a task whose `environment=` asks for other packages than the installed ones."""
 
+from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
+
 import iniconfig
 import pymw
 import pytest
@@ -35,6 +37,17 @@ def test_only_a_requirement_that_matters_is_refused(tmp_path, name, text, refuse
                     master.submit(work)
             else:
                 master.submit(work).result(60)
+
+
+@pytest.mark.parametrize("kind", [ThreadPoolExecutor, ProcessPoolExecutor])
+def test_other_executors_use_the_installed_packages_too(tmp_path, kind):
+    (tmp_path / "old.txt").write_text("iniconfig<0.1")
+    (tmp_path / "new.txt").write_text("iniconfig>=0.1")
+    with kind(1) as executor, pymw.Master(executor) as master:
+        with pytest.raises(pymw.InterfaceError, match=r"asks for iniconfig<0.1"):
+            master.options(environment=tmp_path / "old.txt").submit(imports_a_package)
+        accepted = master.options(environment=tmp_path / "new.txt").submit(imports_a_package)
+        assert accepted.result(60) == "iniconfig"
 
 
 @pytest.mark.parametrize(

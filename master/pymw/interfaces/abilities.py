@@ -35,6 +35,7 @@ if TYPE_CHECKING:
     from pymw_packager.layers.plan import Plan
 
     from pymw.boinc.protocol.abilities import Overview
+    from pymw.interfaces.stated_environment import StatedEnvironments
 
 Task = Future[Any]
 
@@ -100,6 +101,18 @@ class OffersOptions(TakesCalls):
 
     def check(self, task: Task) -> None:
         """Raise InterfaceError if a new task can never run, so that `submit` raises it."""
+        file = task.options.environment
+        if not isinstance(file, str):
+            return
+        may_get_packages = self.kind in Interfaces.WITH_WORKER | Interfaces.USERS_OWN
+        if task.options.shared_disk or not may_get_packages:
+            self._stated_environments.check(task.bundle, file)
+
+    @cached_property
+    def _stated_environments(self) -> StatedEnvironments:
+        from pymw.interfaces.stated_environment import StatedEnvironments  # noqa: PLC0415  slow to import
+
+        return StatedEnvironments()
 
     def patience(self, options: Options) -> float | None:
         """Return the seconds after `started` when the master must stop a task; None: never.

@@ -195,6 +195,7 @@ class GenericInterface(Interface):
 
     def check(self, task: Task) -> None:
         """Raise InterfaceError if the task can never get its packages, and FunctionError for its modules."""
+        super().check(task)
         if task.bundle is not None and not task.options.shared_disk:
             task.bundle.require_all_modules()
         if task.bundle is not None and _has_layers(task.options):

@@ -242,6 +242,7 @@ class BOINCInterface(Interface):
 
     def check(self, task: Task) -> None:
         """Raise InterfaceError if the task can never get its packages, or the project does not take it."""
+        super().check(task)
         self._reporter.check_cancelled()
         # An error would end the program, which could then not collect what its run has queued.
         if not self._left_jobs:

@@ -38,8 +38,6 @@ from pymw.tasks.ending import Ending
 if TYPE_CHECKING:
     from multiprocessing.context import BaseContext
 
-    from pymw.interfaces.multicore.stated_environment import StatedEnvironments
-
 T = TypeVar("T")
 _GRACE = 5.0  # seconds for processes that have nothing to do to end by themselves
 
@@ -212,17 +210,6 @@ class MulticoreInterface(Interface):
         self._begin()
         with self._storing():
             return super().prepare(work, args, kwargs)
-
-    def check(self, task: Task) -> None:
-        """Raise InterfaceError if the task's `environment=` asks for other packages than this Python has."""
-        if task.bundle is not None and isinstance(task.options.environment, str):
-            self._stated_environments.check(task.bundle, task.options.environment)
-
-    @cached_property
-    def _stated_environments(self) -> StatedEnvironments:
-        from pymw.interfaces.multicore.stated_environment import StatedEnvironments  # noqa: PLC0415  slow
-
-        return StatedEnvironments()
 
     def pack_one(self, work: UserFunction, args: tuple[Any, ...]) -> PackedCall:
         """Return the arguments of one of several calls, whose large data all workers share."""

@@ -94,11 +94,50 @@ with pymw.Master(1) as master, open("result", "wb") as file:
 """
 
 
-def test_a_library_is_imported_without_the_settings_that_came_after_it(tmp_path, monkeypatch):
+HIDDEN_ORDER = """
+import decimal, os, pickle, sys
+import of_variable, pymw
+def set_digits(count): decimal.getcontext().prec = count
+set_digits(30)
+from of_argument import Unit
+import config
+set_digits(6)
+
+def digits(unit):
+    libraries = of_variable, sys.modules[type(unit).__module__], config.later
+    return [(len(str(each.THIRD)) - 2, each.MODE) for each in libraries], str(decimal.Decimal(1) / 3)
+
+with pymw.Master(1) as master, open("result", "wb") as file:
+    pickle.dump([digits(Unit()), master.submit(digits, Unit()).result()], file)
+"""
+CONFIG = "import decimal\ndecimal.getcontext().prec = 50\nimport later\n"
+
+
+@pytest.mark.parametrize(
+    ("program", "digits", "mode"),
+    [
+        (IMPORTS, (28, 28, 6), "fine"),
+        (
+            IMPORTS.replace("import pymw, ", "import ").replace("import later", "import later, pymw"),
+            (28, 28, 6),
+            "fine",
+        ),
+        (HIDDEN_ORDER, (28, 30, 50), None),
+    ],
+    ids=["plain", "pymw last", "hidden order"],
+)
+def test_a_library_is_imported_under_the_settings_of_its_import(tmp_path, monkeypatch, program, digits, mode):
+    write(tmp_path, {"config.py": CONFIG})
     names = ("of_variable", "of_argument", "later")
     write(tmp_path, {f"lib/{name}.py": LIBRARY for name in names})
     record = "".join(f"{name}.py,,\n" for name in names)  # so they count as installed
     write(tmp_path / "lib/lab-1.dist-info", {"RECORD": record, "METADATA": "Name: lab\nVersion: 1\n"})
     monkeypatch.setenv("PYTHONPATH", str(tmp_path / "lib"), prepend=":")
-    in_program, in_task = run_program(tmp_path, IMPORTS, "program.py")
-    assert in_task == in_program == ([(28, "fine"), (28, "fine"), (6, "fine")], "0.333333")
+    in_program, in_task = run_program(tmp_path, program, "program.py")
+    assert in_task == in_program == ([(each, mode) for each in digits], "0.333333")
+
+
+def test_watching_imports_leaves_decimal_s_default_context_in_effect(tmp_path):
+    program = "import decimal, pickle, pymw, iniconfig\ndecimal.DefaultContext.prec = 9\n"
+    program += "with open('result', 'wb') as file: pickle.dump(decimal.getcontext().prec, file)"
+    assert run_program(tmp_path, program) == 9

@@ -89,7 +89,7 @@ class State(object):
         late: The names of the program's modules that only tasks import, and that may copy its values then.
         early_settings: The second argument of library_settings.Settings.
         refusals: For each variable that the program withholds: it, and the last arguments of `withhold`.
-        later_packages: The third argument of library_settings.Settings.
+        import_settings: The third argument of library_settings.Settings.
     """
 
     def __init__(
@@ -106,14 +106,14 @@ class State(object):
         late=(),
         early_settings=(),
         refusals=(),
-        later_packages=(),
+        import_settings=(),
     ):
         self.folder = folder
         self.__name__, self.__module__ = names
         self.homes = dict([(name, function.__globals__) for name, function in homes.items()])
         self.named = named
         self.context = {}  # the program's values of context variables
-        self.settings = library_settings.Settings(settings, early_settings, later_packages)
+        self.settings = library_settings.Settings(settings, early_settings, import_settings)
         self.checks = call_checks.FunctionChecks()  # call_checks.with_checks may replace them
         self.changes = None  # task_changes.with_plan sets it
         self.pool = None  # pool_state.with_pool sets it, if this process stands for one of a pool

@@ -216,7 +216,7 @@ class Program:
             self._modules_to_import_anew(),
             settings.early,
             self._refusals,
-            settings.later_packages,
+            settings.of_imports,
         )
         state = changed_by_tasks.with_watch(state, self._groups, snapshot, self._workers, is_bound)
         state = self._task_checks.added_to(state, left_by_calls.checks(snapshot, self._workers))

@@ -21,5 +21,6 @@ What a worker's import makes of them, so that graph/ can send the difference:
     imported.py         keeps a snapshot of the module as it was then
 
 code_files.py adds the lines of these modules to the tracebacks that come back. open_files.py prepares the
-files to which both the program and its workers write.
+files to which both the program and its workers write. import_precisions.py notes the precision under which
+any package is imported.
 """

@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING
 
 from pymw_packager.layers import importers
 
-from pymw.programs.own_modules import read_by_import, replaced
+from pymw.programs.own_modules import import_precisions, read_by_import, replaced
 from pymw.programs.own_modules.own_files import is_installed_library, may_be_own
 
 if TYPE_CHECKING:
@@ -49,6 +49,7 @@ class Finder:
             return None
         if path is None and name not in sys.modules:
             importers.note(name, sys._getframe(1))
+            import_precisions.note(name)
         later_finders = sys.meta_path[sys.meta_path.index(self) + 1 :]
         for other in later_finders:
             if not hasattr(other, "find_spec"):
@@ -87,6 +88,7 @@ def begin() -> None:
         sys.meta_path.remove(finder)
     finder.takes_snapshots = True
     sys.meta_path.insert(0, finder)
+    import_precisions.begin()
     for name, module in sys.modules.copy().items():
         spec = getattr(module, "__spec__", None)
         path = getattr(spec, "origin", None)

@@ -18,6 +18,7 @@ from pymw_worker.task_process.library_settings.place import Place
 from pymw.programs.own_modules.module_origin import is_own
 from pymw.programs.pickles import pickling
 from pymw.programs.settings import statements
+from pymw.programs.settings.import_order import ImportSettings
 
 # The kinds and names of settings that only decide what is reported or raised.
 _OF_ERRORS = ("logging", "warnings", "special", "seterr", "seterrcall", "trap_complex", "setrecursionlimit")
@@ -28,7 +29,7 @@ class SettingPickles(NamedTuple):
 
     all: list[tuple[str, bytes]]
     early: list[tuple[str, bytes]]
-    later_packages: list[str]
+    of_imports: ImportSettings
 
 
 def part_of(place: Place, value: Any) -> Any:

@@ -77,8 +77,8 @@ class PackedSettings:
         self._imported = _imported_by_task(settings, snapshot)
         entries = self._entries()
         early_pickles = self._pickle_early(entries)
-        later_packages = import_order.later_packages(dict(early_pickles))
-        self.pickles = early.SettingPickles(self._pickle_by_module(entries), early_pickles, later_packages)
+        of_imports = import_order.settings_of_imports(dict(early_pickles))
+        self.pickles = early.SettingPickles(self._pickle_by_module(entries), early_pickles, of_imports)
         unrepeated = _check_unrepeated(workers, snapshot)
         self.failure_note = _note_on(unrepeated) if unrepeated and not workers.is_program else ""
         _warn_of_whole_process(workers, snapshot, self._imported)

@@ -9,7 +9,7 @@ nor its settings, so these are written only when the library is imported.
 
 Unpickling computes, too: without `jax_enable_x64`, jax cuts an array to 32 bits. So the *early* settings are
 written before any variable or argument is loaded. The master chooses them. But a module that a pickle names
-is imported without them, as in a program that has its imports at the top.
+is imported under the settings that the program had at that import, and usually under none.
 """
 
 import pickle
@@ -45,11 +45,12 @@ class LibrarySettings(object):
 
     Args:
         early: The same for the early ones among them.
-        later_packages: Those that the program may have imported after it has made them.
+        of_imports: Pairs of such settings, and of the packages that the program has imported under them.
+            No packages means all, unless a later pair differs.
     """
 
-    def __init__(self, packed, early=(), later_packages=()):
-        self._later_packages = later_packages
+    def __init__(self, packed, early=(), of_imports=()):
+        self._of_imports = of_imports
         self.packed = dict(packed)
         self._early = dict(early)
         self._unpickled = {}  # lists of _Setting, by module and whether they are early
@@ -62,11 +63,13 @@ class LibrarySettings(object):
         """Put these settings in force for a call."""
         process.enter(self)
 
-    def came_after(self, module):
-        """Return whether the program has made early settings after it has imported a module."""
-        if module.partition(".")[0] in self._later_packages:
-            return False
-        return bool([name for name in self._early if name not in OF_PROCESS])
+    def at_import_of(self, module):
+        """Return the LibrarySettings under which the program has imported a module; None for these."""
+        early = dict([pair for pair in self._early.items() if pair[0] in OF_PROCESS])
+        for pairs, packages in self._of_imports:
+            if not packages or module.partition(".")[0] in packages:
+                early.update(pairs)
+        return None if early == self._early else LibrarySettings(early, early)
 
     def of_module(self, module, are_early):
         """Return the early settings of a module that is loaded, or else all of them."""
@@ -120,16 +123,17 @@ class _Process(object):
         self._write_loaded(settings, False)
 
     def importing(self, module, find, *arguments):
-        """Return find(*arguments), which may import a module, without the settings that came after that."""
+        """Return find(*arguments), which may import a module, under the settings of the program's import."""
         settings, had_all = self.settings, self._has_all
-        if settings is None or module in sys.modules or not settings.came_after(module):
+        earlier = settings and module not in sys.modules and settings.at_import_of(module)
+        if not earlier:
             return find(*arguments)
         self.leave()
         try:
-            for name in OF_PROCESS:
-                self._write_module(settings, name, True)
+            self.prepare_loading(earlier)
             return find(*arguments)
         finally:
+            self.leave()
             if had_all:
                 self.enter(settings)
             else:

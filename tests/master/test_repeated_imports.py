@@ -3,6 +3,8 @@
 import subprocess
 import sys
 
+import pytest
+
 STUDY = """
 import gzip, logging, os, pathlib, tempfile
 OUT = open("results.csv", "w")
@@ -126,3 +128,42 @@ def test_the_files_of_an_import_elsewhere_do_not_erase_those_of_the_program(tmp_
     assert (tmp_path / "idle.csv").read_text() == "head\nmine\n"
     assert (tmp_path / "rewritten.txt").read_text() == "call"
     assert sorted(path.read_text() for path in tmp_path.rglob("used.csv")) == ["call\n", "mine\n"]
+
+
+ARCHIVES = """
+import bz2, gzip, lzma, tarfile, zipfile, pyarrow, pyarrow.parquet
+TEXTS = [module.open(module.__name__ + ".out", "wt") for module in (bz2, gzip, lzma)]
+ZIP, TAR = zipfile.ZipFile("zip", "w"), tarfile.open("tar", "w")
+TABLE = pyarrow.table({"a": [1]})
+PARQUET = pyarrow.parquet.ParquetWriter("parquet", TABLE.schema)
+OPEN = [*TEXTS, ZIP, TAR, PARQUET]
+
+def write(number):
+    if number < len(TEXTS):
+        TEXTS[number].write("line")
+    elif number == 3:
+        ZIP.writestr("member", "line")
+    elif number == 4:
+        TAR.add(__file__)
+    else:
+        PARQUET.write_table(TABLE)
+"""
+ARCHIVING_PROGRAM = """
+import bz2, gzip, lzma, tarfile, zipfile, pyarrow.parquet, pymw, archives
+with pymw.Master(1, spot_check=False) as master:
+    writing = [master.submit(archives.write, number) for number in range(6)]
+    assert not [each for each in writing if isinstance(each.exception(), (type(None), pymw.PyMWError))]
+for number, each in enumerate(archives.OPEN):
+    archives.write(number)
+    each.close()
+assert {module.open(module.__name__ + ".out").read() for module in (bz2, gzip, lzma)} == {b"line"}
+assert len(zipfile.ZipFile("zip").namelist()) == len(tarfile.open("tar").getnames()) == 1
+assert pyarrow.parquet.read_table("parquet") == archives.TABLE
+"""
+
+
+@pytest.mark.slow
+def test_an_open_archive_stays_whole_and_a_call_that_writes_to_it_raises(tmp_path):
+    (tmp_path / "archives.py").write_text(ARCHIVES)
+    (tmp_path / "program.py").write_text(ARCHIVING_PROGRAM)
+    subprocess.run([sys.executable, "program.py"], cwd=tmp_path, check=True, timeout=120)

@@ -5,7 +5,8 @@
 
 The program's import has done that work. So a repeated import that would truncate an existing file gets a
 scratch file instead. If that is still open when the import ends, it then appends to the real file, until
-a task chooses a position in it.
+a task chooses a position in it. An archive or an HDF5 file cannot be continued like that. It is closed, so
+that a call which writes to it raises.
 """
 
 import os
@@ -26,15 +27,18 @@ def run(function, *arguments):
     """Return function(*arguments), which may import modules that the program has imported."""
     if sys.version_info < (3, 4) or is_running():  # such a Python is not on the program's computer
         return function(*arguments)
+    from pymw_worker.task_api import compiled_openers
     from pymw_worker.task_api.watched_functions import OPEN, OS_OPEN
 
     endings = [watcher() for watcher in watchers]
     current = _imports[get_ident()] = _Import(OS_OPEN.unwatched)
     OPEN.divert(current, current.open)
     OS_OPEN.divert(current, current.open_descriptor)
+    libraries = compiled_openers.Diversion(current.open_in_library)
     try:
         return function(*arguments)
     finally:
+        libraries.end()
         OPEN.forget(current)
         OS_OPEN.forget(current)
         del _imports[get_ident()]
@@ -79,6 +83,7 @@ class _Import(object):
         self._scratch = {}  # the paths of the scratch files, by the real paths that they stand for
         # (weak reference, real path) of those for writing. `open(name, "w").write(text)` must close its file.
         self._files = []
+        self._archives = []  # the same for the libraries' objects that have files of their own formats
 
     def open(self, original, *args, **kwargs):
         """Do what `open` does."""
@@ -93,9 +98,24 @@ class _Import(object):
         file = original(*args, **dict(kwargs, opener=opener))
         if opened and file.writable():
             # A library such as gzip or zipfile would append its trailer to the program's file.
-            if hasattr(file, "encoding") or not is_library(sys._getframe(2).f_code.co_filename):
+            caller = sys._getframe(2)
+            if hasattr(file, "encoding") or not is_library(caller.f_code.co_filename):
                 self._files.append((weakref.ref(file), opened[0]))
+            elif caller.f_code.co_name == "__init__":
+                self._note_archive(caller.f_locals.get("self"), opened[0])
         return file
+
+    def open_in_library(self, instance, path, flags):
+        """Return the path that compiled code opens for a library's new object."""
+        if not self._is_own_code():
+            return path
+        if flags & os.O_TRUNC:
+            self._note_archive(instance, _real(path))
+        return self._divert(path, flags)
+
+    def _note_archive(self, archive, real):
+        if hasattr(type(archive), "close") and type(archive).__weakrefoffset__:
+            self._archives.append((weakref.ref(archive), real))
 
     def open_descriptor(self, original, path, flags, *args, **kwargs):
         """Do what `os.open` does."""
@@ -141,10 +161,20 @@ class _Import(object):
                     self._append(file, real)
             except (ValueError, EnvironmentError):  # it is closed, or the real one cannot be written
                 pass
+        self._close_archives()
         for path in self._scratch.values():
             try:
                 os.remove(path)
             except EnvironmentError:  # Windows removes no open file
+                pass
+
+    def _close_archives(self):
+        for reference, real in self._archives:
+            archive = reference()
+            try:
+                if archive is not None and real in self._scratch:
+                    archive.close()
+            except Exception:  # a library may raise anything for a file that is unfinished
                 pass
 
     def _append(self, file, real):

@@ -16,6 +16,7 @@ import pickle
 import sys
 
 from pymw_worker import text
+from pymw_worker.task_api import after_import
 from pymw_worker.task_process import call_checks
 from pymw_worker.task_process.library_settings import table
 from pymw_worker.task_process.library_settings.kinds import MISSING, same
@@ -246,39 +247,12 @@ class _Finder(object):
         settings = self._process.settings
         if settings is None or name not in settings.packed:
             return None
-        for finder in sys.meta_path[sys.meta_path.index(self) + 1 :]:
-            if not hasattr(finder, "find_spec"):
-                continue
-            spec = finder.find_spec(name, path, target)
-            if spec is not None:
-                if hasattr(spec.loader, "exec_module"):
-                    spec.loader = _Loader(spec.loader, self._process, settings)
-                return spec
-        return None
 
+        def write(module):
+            if self._process.settings is settings:
+                self._process.write_imported(settings, module)
 
-class _Loader(object):
-    """Stands in for the loader of one module, and writes the module's settings after executing it.
-
-    The real loader must not be changed: all modules of a zip file share one, as does the standard library of
-    an embedded Python.
-    """
-
-    def __init__(self, loader, process, settings):
-        self._loader = loader
-        self._process = process
-        self._settings = settings
-
-    def __getattr__(self, name):
-        return getattr(self._loader, name)
-
-    def exec_module(self, module):
-        """Execute the module, which sees only its real loader."""
-        name = module.__spec__.name
-        module.__loader__ = module.__spec__.loader = self._loader
-        self._loader.exec_module(module)
-        if self._process.settings is self._settings:
-            self._process.write_imported(self._settings, name)
+        return after_import.find_spec(self, name, path, target, write)
 
 
 def _report_foreign_locale(setting):

@@ -46,8 +46,7 @@ def test_a_large_solver_runs_and_other_large_files_explain_themselves(lab: Lab, 
     lab.add_client()
     with lab.explaining(), pymw.Master("boinc", lab.project.folder) as master:
         with_files = master.options(files=["solver", "licence", "mesh"])
-        touching = with_files.options(outputs=False)  # the solver's new time is no result
-        assert touching.submit(solve).result(SOON) == (["beside it"] * 2, True)
+        assert with_files.submit(solve).result(SOON) == (["beside it"] * 2, True)
         command = pymw.command("./solver; test -L mesh", shell=True)
         assert with_files.submit(command).result(SOON).stdout == "beside it"
         for function in (pymw.command("touch mesh"), chmod):

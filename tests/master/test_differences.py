@@ -13,6 +13,7 @@ import pymw
 import pytest
 from pymw.files.returning import file_report
 from pymw.files.returning.differences import Differences, Workers
+from pymw.files.returning.in_place import ProgramFolder
 from pymw.future import Future, Owner
 from pymw.results import call_record
 from pymw.results.call_record import CallLog, CallRecord
@@ -54,7 +55,7 @@ def told(lines, caplog):
     """Return the warnings for a volunteer's task that has succeeded with this stderr."""
     task = Future(type("Work", (), {"name": "f", "function": None})(), None, None, Options(), Owner())
     end = call_record.ending_of(CallRecord(ending.VALUE, log=CallLog.of_streams({}, "", lines)), {})
-    differences = Differences(Workers(may_be_here=False, on_volunteers=True), lambda path: False)
+    differences = Differences(Workers(may_be_here=False, on_volunteers=True), ProgramFolder())
     report = file_report.read(end.findings.take() if end.findings else "", end.facts)
     differences.tell(task, end, None, report, differences.lacking(task, report))
     return SimpleNamespace(warnings=caplog.text, stderr=end.stderr)

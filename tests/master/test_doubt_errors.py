@@ -5,11 +5,18 @@ import random
 import subprocess
 import sys
 from contextlib import closing
+from pathlib import Path
+from time import time
+from types import SimpleNamespace
 
 import numpy as np
 import pymw
 import pytest
+from pymw.files.returning import file_report
 from pymw.runs.again import Again
+from pymw.tasks import findings
+from pymw_worker.files import lookup_purpose
+from pymw_worker.task_api import call_findings
 from pymw_worker.task_process import call_checks
 
 pytestmark = [pytest.mark.moderate, pytest.mark.filterwarnings("ignore:.* uses a random generator")]
@@ -90,15 +97,15 @@ def test_a_check_that_has_no_time_is_made_before_the_values_leave(monkeypatch):
     reported = []
     monkeypatch.setattr(call_checks, "_process", call_checks._Process())
     monkeypatch.setattr(call_checks, "_FREE_SECONDS", -100.0)
-    monkeypatch.setattr(call_checks, "report", lambda *finding: reported.append(finding))
+    monkeypatch.setattr(call_checks, "report", lambda *finding: reported.append(finding[:2]))
     array = np.zeros(2)
     call_checks.watch([call_checks.SharedArray("array", array)])
     array[0] = 1
-    call_checks.FunctionChecks().after_call([], {"array"})
+    call_checks.FunctionChecks().report_proven({"array"})
     assert reported == [(call_checks.SHARED_ARRAY, "array")]
     call_checks.begin_sharing()
     array[1] = 1
-    call_checks.FunctionChecks().after_call([], {"array"})
+    call_checks.FunctionChecks().report_proven({"array"})
     assert len(reported) == 1
     call_checks.end_sharing()
     assert len(reported) == 2
@@ -136,6 +143,87 @@ def test_left_files_raise_until_the_option_outputs_says_what_they_are(tmp_path, 
     assert "result.txt" not in caplog.text
     with pymw.Master("generic", max_workers=1, outputs="*.csv") as master:
         assert master.submit(call).result(SOON) == 3
+
+
+@pytest.mark.slow
+def test_a_run_remembers_which_calls_of_a_chunk_have_raised(tmp_path):
+    outcomes_of_starts = []
+    for _ in range(2):
+        call = script("def call(n): return n == 1 and rng.random(), time()", rng=random.Random(1), time=time)
+        with pymw.Master(1, run=tmp_path / "run") as master:
+            got = list(master.map(call, range(3), chunksize=3, errors="return"))
+        assert are_errors(got, "a random generator") == [False, True, False]
+        outcomes_of_starts.append([getattr(each, "value", each) for each in got])
+    assert outcomes_of_starts[0] == outcomes_of_starts[1]
+
+
+@pytest.mark.slow
+def test_an_input_counts_as_left_only_if_its_contents_have_changed(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    Path("in.txt").write_text("500")
+    call = script("def call(text): Path('in.txt').write_text(text)", Path=Path)
+    with pymw.Master("generic", max_workers=1, files=["in.txt"]) as master:
+        got = outcomes([master.submit(call, text) for text in ("500", "600")])
+    assert are_errors(got, "wrote in.txt") == [False, True]
+
+
+@pytest.mark.slow
+def test_a_file_that_another_call_has_made_meanwhile_was_not_withheld(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    call = script("def call(): return Path('made').exists() or Path('made').write_text('1')", Path=Path)
+    with pymw.Master("generic", max_workers=1, outputs="made", in_place=True) as master:
+        before = time()
+        assert master.submit(call).result(SOON) == 1
+        later = master.submit(call)
+        assert are_errors(outcomes([later]), "in vain for made") == [True]
+        differences = later.owner._differences
+        report = file_report.read("pymw: file: sought 0 made\npymw: file: updated 0 made\n", {})
+        later.submitted = before
+        assert differences.needed(later, report) == []
+
+
+@pytest.mark.parametrize("seed", range(20))
+def test_each_call_gets_its_own_findings_whenever_it_arrives(seed):
+    chance, written, found = random.Random(seed), [], []
+    lines = {f"pymw: file: sought 0 {name}\n": chance.choice([0.02, 0.3, 1]) for name in "abc"}
+    with closing(call_findings.CallFindings(written.extend)) as calls:
+        present = set()
+        for position in range(100):
+            present = present ^ {line for line, rate in lines.items() if chance.random() < rate}
+            found.append(present)
+            calls.save(position, dict.fromkeys(present, position))
+            of_job = findings.separate("".join(written) or "pymw")[1] or findings.Findings()
+            for earlier in {position, chance.randint(0, position)}:
+                assert set(of_job.ranges.of_call(earlier).splitlines(True)) == found[earlier]
+    assert of_job.take() == ""
+
+
+@pytest.mark.parametrize(
+    ("statements", "is_idle"),
+    [
+        ("if exists(): os.remove(path)", True),
+        ("if not exists(): print(path); os.makedirs(path)", True),
+        ("if exists(): log.info(path)\n path = 1", True),
+        ("if exists() and not force: return 1\n path = 1\n return str(path)", True),
+        ("if not exists() or options.force: path = 1\n return str(path)", True),
+        ("if exists() and resume: return 1\n path = 1\n return str(path)", True),
+        ("if exists() and force: return 1\n path = 1\n return str(path)", False),
+        ("if not exists() or resume: path = 1\n return str(path)", False),
+        ("if exists(): print(path); return 1\n path = 1", False),
+        ("if exists(): path = load(path); os.remove(path)", False),
+        ("if not exists(): os.makedirs(path); train(path)", False),
+        ("if exists(): return 1\n os.makedirs(path); train(path)", False),
+        ("return exists()", False),
+    ],
+)
+def test_a_test_for_a_file_counts_unless_the_call_ignores_the_answer(statements, is_idle):
+    def exists():
+        raise StopIteration(lookup_purpose.is_idle_test(sys._getframe(1)))
+
+    source = f"def call(path='', force=True):\n {statements}"
+    with pytest.raises(StopIteration) as stop:
+        script(source, exists=exists, resume=False, options=SimpleNamespace(force=True))()
+    assert stop.value.value is is_idle
 
 
 WITH_INITIALIZER = """

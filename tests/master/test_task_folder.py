@@ -16,6 +16,7 @@ from hypothesis import strategies as st
 from pymw.files.returning import file_hints
 from pymw.files.returning.differences import Differences, Workers
 from pymw.files.returning.file_report import FileReport
+from pymw.files.returning.in_place import ProgramFolder
 from pymw.files.returning.output_files import OutputFiles
 from pymw.future import Future, Owner
 from pymw.tasks import ending
@@ -184,7 +185,7 @@ def test_a_path_that_a_volunteer_s_sandbox_refuses_gives_the_hint(home, name, li
         f"its sandbox does not allow: {PermissionError(13, 'Permission denied', str(home / name))}"
     )
     task = Future(SimpleNamespace(name="read", function=read), None, None, Options(), Owner())
-    differences = Differences(Workers(may_be_here=False, on_volunteers=False), lambda path: False)
+    differences = Differences(Workers(may_be_here=False, on_volunteers=False), ProgramFolder())
     differences.tell(task, ending.Ending(ending.LOST), error, FileReport(), [])
     assert re.findall(r"(\w+)=\['a/'\]", caplog.text) == lines
 

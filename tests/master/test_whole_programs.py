@@ -48,7 +48,7 @@ def test_tasks_of_random_programs_return_what_direct_calls_do(
 def test_a_doubtful_call_has_the_value_and_the_effects_of_a_loop_or_raises(
     tmp_path: Path, interface: str, seed: int
 ) -> None:
-    doubtful_programs.write(tmp_path, seed, 20)
+    doubtful_programs.write(tmp_path, seed, 26)
     assert run(tmp_path, interface, DOUBTS[interface]).stdout == "end\n"
 
 

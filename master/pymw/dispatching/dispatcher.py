@@ -38,6 +38,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 from pymw import results
 from pymw.boinc.protocol.waiting_reasons import Share
 from pymw.dispatching import account, call_counts
+from pymw.dispatching.attempt_findings import AttemptFindings
 from pymw.dispatching.checkpoints import Checkpoints
 from pymw.dispatching.copied_generators import CopiedGenerators
 from pymw.dispatching.marks import Marks
@@ -63,7 +64,6 @@ from pymw.system.unread import UnreadFailures
 from pymw.tasks import ending, wrong_values
 from pymw.tasks.ending import Ending
 from pymw.tasks.findings import Findings
-from pymw.tasks.reasons import Reason
 
 if TYPE_CHECKING:
     from pymw.dispatching.narrow_computers import ExcludedPlatforms, NarrowIntegers, Repetitions
@@ -145,7 +145,7 @@ class Dispatcher(Owner):
         workers = Workers(
             interface.in_place or interface.in_process, interface.on_volunteers, interface.has_runtimes
         )
-        self._differences = Differences(workers, self._files.in_place.has_written)
+        self._differences = Differences(workers, self._files.in_place)
         self._shared_files = SharedFiles()
         self.findings = TaskFindings()
         self._generators = CopiedGenerators(self.tasks, self.sources)
@@ -496,40 +496,35 @@ class Dispatcher(Owner):
         if self.printed and not self.shows_output and not isinstance(task.work.function, Command):
             self.printed.show(task.work.name, end)
         lacking = self._differences.lacking(task, report) if has_report else []
-        needed = self._differences.needed(task, report) if has_report else []
-        if has_report:
-            self._shared_files.before_outputs(task, report)
-        if task.options.outputs:
-            end = self._files.keep(task, end, report)
-        if has_report:
-            self._shared_files.after_outputs(task, end, report)
+        found = None
+        if has_report or (findings is not None and findings.lines):
+            found = AttemptFindings(self._differences, task, end, findings or Findings(), report)
+        if has_report or task.options.outputs:
+            end = self._take_files(task, end, report)
         value, error = results.value_of(end, self.reader(end))
-        of_files = (
-            self._reasons_of_files(task, end, findings, report, needed) if has_report or findings else []
-        )
+        if found is not None:
+            found.judge_files(end)
         if has_report or error is not None:
             raises = error is None and task.options.doubts == wrong_values.RAISE
-            raised = {reason.cause for reason in of_files if raises}
+            raised = {reason.cause for reason in found.of_files} if found and raises else set()
             self._differences.tell(task, end, error, report, lacking, raised)
         # The value of a task with several calls may hold their exceptions.
         if task.bundle and task.bundle.failure_note and (error is None or end.status == ending.EXCEPTION):
             end.advice = f"{end.advice}\n{task.bundle.failure_note}".strip()
         end.advise(error)
-        if of_files or (findings is not None and findings.proven):
-            error = self._proven.error_of(task, end, findings or Findings(), of_files, value, error)
+        if found is not None and (found.of_files or found.proven):
+            error = self._proven.error_of(task, end, found, value, error)
         return value, error, end
 
-    def _reasons_of_files(
-        self, task: Task, end: Ending, findings: Findings | None, report: FileReport, needed: list[Path]
-    ) -> list[Reason]:
-        """Return why a task's files fail it, or those of the calls that share its job."""
-        incidental = findings.incidental if findings is not None else ()
-        reasons = self._differences.reasons(task, end, report, needed, incidental) if report else []
-        if findings is None:
-            return reasons
-        causes = {reason.cause for reason in reasons}
-        findings.of_files = reasons + [reason for reason in findings.of_files if reason.cause not in causes]
-        return findings.of_files
+    def _take_files(self, task: Task, end: Ending, report: FileReport) -> Ending:
+        """Keep an attempt's output files, and return how it has ended then."""
+        if report:
+            self._shared_files.before_outputs(task, report)
+        if task.options.outputs:
+            end = self._files.keep(task, end, report)
+        if report:
+            self._shared_files.after_outputs(task, end, report)
+        return end
 
     def settle(self, settled: list[Settled]) -> None:
         """Settle the futures of tasks that have ended."""

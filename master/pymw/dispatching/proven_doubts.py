@@ -10,6 +10,7 @@ from pymw_worker.task_process import call_checks
 from pymw_worker.task_process.findings import MISSING_ARGV, MISSING_VARIABLE
 
 from pymw.dispatching import task_findings
+from pymw.dispatching.attempt_findings import AttemptFindings
 from pymw.dispatching.copied_generators import CopiedGenerators
 from pymw.dispatching.task_findings import TaskFindings
 from pymw.files.returning.implied_outputs import has_chosen_outputs
@@ -17,7 +18,7 @@ from pymw.interfaces.base import Interface, Task
 from pymw.programs.settings.packing import SET_BY_WORKER
 from pymw.tasks import log_facts, wrong_values
 from pymw.tasks.ending import Ending
-from pymw.tasks.findings import Findings, shown_name
+from pymw.tasks.findings import shown_name
 from pymw.tasks.reasons import Cause, Reason
 
 
@@ -30,33 +31,28 @@ class ProvenDoubts:
         self._generators = generators
 
     def error_of(
-        self,
-        task: Task,
-        end: Ending,
-        findings: Findings,
-        of_files: list[Reason],
-        value: Any,
-        error: BaseException | None,
+        self, task: Task, end: Ending, found: AttemptFindings, value: Any, error: BaseException | None
     ) -> BaseException | None:
         """Return the error of a task that has just ended with a value or an error. Warn of what is none.
 
-        `of_files` has the reasons in its report about files, whose warnings are not given here.
+        The warnings about files are not given here.
         """
         if task.done():
             return error
-        reasons = list(of_files)
-        for finding, name in findings.proven:
+        reasons, wrong = list(found.of_files), set()
+        for finding, name in found.proven:
             if not self._differs(task, finding, name):
                 continue
             reason = task_findings.reason_for(task.work.name, finding, name)
             is_wrong = error is None and self._makes_wrong(task, end, finding, name)
             if is_wrong:
                 reasons.append(reason)
+                wrong.add((finding, name))
             if not is_wrong or task.options.doubts == wrong_values.WARN:
                 self._warnings.warn(reason.message, task.work.function)
         if error is not None or not reasons:
             return error
-        reasons = wrong_values.note(end, reasons)
+        reasons = wrong_values.note(end, reasons, found.failing_calls(wrong))
         return None if task.options.doubts == wrong_values.WARN else wrong_values.error_for(reasons, value)
 
     def _differs(self, task: Task, finding: str, name: str) -> bool:

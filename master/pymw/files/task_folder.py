@@ -59,7 +59,10 @@ _LOOKS_FOR_FILES = re.compile(
     rb"|\bopen\b|read_text|read_bytes|expanduser|\bhome\b|\b(access|l?stat|getsize|get[amc]time)\b"
     rb"|\b(get_data|resources|pkg_resources)\b"
     rb"|write_text|write_bytes|\b(touch|shutil|basicConfig|\w*FileHandler)\b"
-    rb"|abspath|realpath|cwd|\b(absolute|resolve|__file__|mkdtemp|mkstemp|subprocess|popen)\b"
+    rb"|abspath|realpath|cwd|\b(absolute|resolve|__file__|mkdtemp|mkstemp|subprocess|popen|system)\b"
+    # These parts of the standard library open a file by its name.
+    rb"|[Cc]onfig[Pp]arser|\b(zipfile|ZipFile|tarfile|(Gzip|BZ2|LZMA)File|fileinput|linecache|netrc)\b"
+    rb"|\b(FileIO|mailbox|ElementTree|minidom|urlretrieve|dump_stats)\b"
 )
 # These open files with Python's functions, so tasks that use no other libraries keep the program's paths.
 _REDIRECTED_LIBRARIES = frozenset(["PIL", "matplotlib", "numpy", "pandas", "scipy"])

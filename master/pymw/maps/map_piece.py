@@ -33,7 +33,7 @@ from pymw.programs.large_data.stored_data import Stored
 from pymw.programs.user_function import PackedCall, shown_name
 from pymw.results import call_record, grouped_calls
 from pymw.system import unread
-from pymw.tasks import ending
+from pymw.tasks import ending, wrong_values
 from pymw.tasks.ending import Ending
 
 Submit = Callable[..., AnyFuture[Any]]
@@ -297,7 +297,7 @@ class MapPiece:
         return failed if self._tasks.returns_errors else failed[:1]
 
     def _shares_out_doubt(self, chunk: AnyFuture[Any]) -> bool:
-        """If a chunk has raised DoubtError, give each call one with its own value, and return True."""
+        """If a chunk has raised DoubtError, give one to each call that it concerns, and return True."""
         error = peek_error(chunk)
         if not (
             type(error) is DoubtError and isinstance(chunk, Future) and is_result(error.value, self.size)
@@ -307,14 +307,19 @@ class MapPiece:
         self._files_of_chunk = self.files()
         self._futures = []
         self._is_chunk = False
+        wrong_calls = wrong_values.wrong_calls(chunk.end, self.size)
         for number in range(self.size):
             failure = outcomes.failures.get(number)
-            if failure is None:  # a chunk that has stopped at an exception has no later values
-                value = outcomes.values[number] if number < len(outcomes.values) else None
+            is_made = number < len(outcomes.values)  # a chunk may stop at an exception
+            value = outcomes.values[number] if is_made else None
+            if failure is None and (number in wrong_calls or not is_made):
                 failure = DoubtError(error.args[0], value)
                 chunk.owner.note_failure(chunk, failure, chunk.end)
             self._futures.append(AnyFuture())
-            self._futures[-1].set_exception(failure)
+            if failure is None:
+                self._futures[-1].set_result(value)
+            else:
+                self._futures[-1].set_exception(failure)
         unread.dismiss(error)
         self.listen()
         return True

@@ -24,7 +24,13 @@ from pymw.tasks.findings import Findings
 FOLDER = "collected"
 
 # The facts that a program decides itself.
-_PRELIMINARY = (log_facts.COLLECTED, log_facts.DOUBTS, log_facts.OUTPUT_FILES, log_facts.OUTPUT_FOLDER)
+_PRELIMINARY = (
+    log_facts.COLLECTED,
+    log_facts.FINDINGS,
+    log_facts.DOUBTS,
+    log_facts.OUTPUT_FILES,
+    log_facts.OUTPUT_FOLDER,
+)
 
 
 def place_of(run: Path, job: str) -> Path:
@@ -35,7 +41,7 @@ def place_of(run: Path, job: str) -> Path:
 def _concerns_worker(end: Ending) -> bool:
     """Return whether a worker has found that a call may have lacked or lost something, such as a file."""
     findings = end.findings or Findings()
-    return bool(findings.proven or file_report.read("".join(findings.lines), end.facts))
+    return bool(findings.proven_for(end.own_findings) or file_report.read("".join(findings.lines), end.facts))
 
 
 class Collected:
@@ -73,6 +79,7 @@ class Collected:
             lines = json.loads(findings)
             self._shared[job] = Findings(lines) if lines else None, []
         end.findings, end.doubts = self._shared[job]
+        end.own_findings = end.facts.get(log_facts.FINDINGS)
         if not has_worker and _concerns_worker(end):
             return None
         files = place_of(self._store.folder, job) / "files"

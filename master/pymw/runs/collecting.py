@@ -109,6 +109,8 @@ def _save(kept: Store, name: str, job: _LeftJob, ends: dict[int | None, Ending],
         if position is None:
             _keep_files(end, kept.folder, name)
         end.facts = {**end.facts, log_facts.COLLECTED: name, **_doubts(job.function, end)}
+        if end.own_findings is not None and end.findings and end.findings.ranges.lines:
+            end.facts[log_facts.FINDINGS] = end.own_findings
         times_row, ending_row = _rows(job.tasks[position], end)
         changes[Change.END].append(times_row)
         changes[Change.ENDING].append(ending_row)
@@ -134,7 +136,7 @@ def _keep_files(end: Ending, run: Path, job: str) -> None:
 
 def _doubts(function: str, end: Ending) -> dict[str, str]:
     """Return the fact that warns the run's readers of findings for which the program may fail a call."""
-    proven = end.findings.proven if end.findings else []
+    proven = end.findings.proven_for(end.own_findings) if end.findings else []
     messages = [
         terminal.in_a_line(task_findings.reason_for(function, finding, name).message)
         for finding, name in proven

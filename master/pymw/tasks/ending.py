@@ -67,6 +67,7 @@ class Ending:
         attempt: the attempt's number (Attempt.report sets it); 0 for the task's present attempt.
         doubts: why its value or files may be wrong. The calls of a job share this list, as they do the log.
         findings: those of its job, until the dispatcher has taken them.
+        own_findings: if it is one of a job's several calls, the lines that hold for it, but not for all.
         calls: the records of a group's calls (pymw_worker/formats/call_logs.py).
         duration: the seconds of a call in a group, from which the dispatcher sets `started`.
     """
@@ -92,6 +93,7 @@ class Ending:
     attempt: int = 0
     doubts: list[str] = field(default_factory=list)
     findings: Findings | None = None
+    own_findings: str | None = None
     is_provisional: bool = False
     is_saved: bool = False
     calls: bytes = b""

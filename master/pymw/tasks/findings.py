@@ -12,11 +12,13 @@ from collections.abc import Iterable
 from contextlib import suppress
 
 from pymw_worker.files import evidence, file_watch
+from pymw_worker.task_api.call_findings import IN_CALLS
 from pymw_worker.task_process import call_checks, findings
 
+from pymw.tasks.call_ranges import CallRanges
 from pymw.tasks.reasons import Reason
 
-_BEGINNINGS = (call_checks.REPORT, file_watch.LINE, file_watch.MISSED, file_watch.MISMATCH.rstrip())
+_BEGINNINGS = (IN_CALLS, call_checks.REPORT, file_watch.LINE, file_watch.MISSED, file_watch.MISMATCH.rstrip())
 _LINE = re.compile(rf"(?:{'|'.join(map(re.escape, _BEGINNINGS))}).*\n?")
 _KINDS_OF_PROVEN = "|".join((*call_checks.PROVEN, *findings.PROVEN))
 _PROVEN = re.compile(rf"{re.escape(call_checks.REPORT)}({_KINDS_OF_PROVEN}) (.*?)\r?\n")
@@ -26,6 +28,7 @@ _MOST_LINES = 50_000  # after which a job's later logs add none: a volunteer can
 _NAME = re.compile(r"[\w.<>]{1,100}|an argument|the function")
 _LOADED = f"{call_checks.REPORT}{call_checks.LOADED_MODULE} "
 _INCIDENTAL = f"{file_watch.LINE}{evidence.INCIDENTAL} 0 "
+_LEFT_BY_CALL = re.compile(rf"{IN_CALLS}[0-9-]+: {file_watch.LINE}{evidence.LEFT} 0 (.*?)\r?\n")
 # Bundles of PyMW 1.7.0 and earlier print only this line. It stays in stderr, because it has the reason.
 _REFUSED_SETTING = re.compile(
     r"pymw worker: the program's setting ([\w.]{1,100}).{0,500}? does not hold here"
@@ -33,22 +36,28 @@ _REFUSED_SETTING = re.compile(
 
 
 class Findings:
-    """The findings of one job. A process reports each only once, so all calls of the job share them.
+    """The findings of one job. All calls of the job share those that have no range of calls.
 
     One thread may add to them while others take them.
 
     Attributes:
         lines: All of them, in their order.
         modules: Those that the calls may have imported by name, as in the fact of that name.
-        proven: The finding and the name of those that fail a call. Each call that ends from now on gets them:
-            the calls of a job share their checks.
+        ranges: Those that hold only for some calls.
+        proven: The finding and the name of the others that fail a call. Each call that ends from now on gets
+            them.
         of_files: The same for the reasons in the report about its files, which only one call reads.
+        verdicts: The reasons about files in the lines that a call has got from `ranges`, by those lines.
+        left_by_calls: The files that only some calls have left.
         incidental: The files that the job may leave. Each call's facts name all that it has left.
     """
 
     def __init__(self, lines: Iterable[str] = ()) -> None:
         self.lines: dict[str, None] = {}
         self.modules = ""
+        self.ranges = CallRanges()
+        self.verdicts: dict[str, list[Reason]] = {}
+        self.left_by_calls: set[str] = set()
         self.proven: list[tuple[str, str]] = []
         self.of_files: list[Reason] = []
         self.incidental: frozenset[str] = frozenset()
@@ -59,15 +68,21 @@ class Findings:
         """Add the lines that are new."""
         if len(self.lines) > _MOST_LINES:
             return
-        new = {line: None for line in lines if line not in self.lines}
-        self.lines.update(new)
-        proven = [(match[1], match[2]) for match in map(_PROVEN.match, new) if match]
-        self.proven = [*self.proven, *proven][:_MOST_PROVEN]
+        added = {line: None for line in lines if line not in self.lines}
+        self.lines.update(added)
+        new = list(filter(None, map(self.ranges.add, added)))
+        self.left_by_calls.update(match[1] for match in map(_LEFT_BY_CALL.match, added) if match)
+        self.proven = [*self.proven, *proven_in("".join(new))][:_MOST_PROVEN]
         if incidental := [line for line in new if line.startswith(_INCIDENTAL)]:
             self.incidental |= {line.removeprefix(_INCIDENTAL).rstrip("\r\n") for line in incidental}
         self._untaken.append("".join(new))
         if loaded := [line.removeprefix(_LOADED).rstrip() for line in new if line.startswith(_LOADED)]:
             self.modules = " ".join([self.modules, *sorted(loaded)]).lstrip()
+
+    def proven_for(self, own_findings: str | None) -> list[tuple[str, str]]:
+        """Return `proven` with those of one attempt, given that attribute of its Ending."""
+        own = "".join(self.ranges.lines) if own_findings is None else own_findings
+        return list(dict.fromkeys([*self.proven, *proven_in(own)]))
 
     def take(self) -> str:
         """Return the lines that no call has taken yet."""
@@ -76,6 +91,11 @@ class Findings:
             while self._untaken:
                 taken.append(self._untaken.popleft())
         return "".join(taken)
+
+
+def proven_in(lines: str) -> list[tuple[str, str]]:
+    """Return the finding and the name in each of some lines that may fail a call."""
+    return _PROVEN.findall(lines)[:_MOST_PROVEN]
 
 
 def separate(stderr: str) -> tuple[str, Findings | None]:

@@ -16,6 +16,8 @@ QUORUM = "quorum"  # the numbers of all computers whose results have agreed, if 
 MODULES = "modules"  # that the task may have imported by name, with their checksums
 DOUBTS = "doubts"  # has a line for each
 WRONG = "wrong"  # has a line for each proven doubt: its cause, and its message (wrong_values.py)
+WRONG_CALLS = "wrong-calls"  # the positions of the calls of a chunk that these concern, unless all
+FINDINGS = "findings"  # Ending.own_findings of a collected result
 DRAWS = "draws"  # the variables through which it was the first to draw from a generator
 OUTPUT_FILES = "output-files"
 OUTPUT_FOLDER = "output-folder"
@@ -24,7 +26,7 @@ COLLECTED = "collected"  # the job of a result that `pymw collect` has saved, an
 
 _OF_PROJECT = {HOST, PLATFORM, JOIN_SCRIPT, PROCESSORS, FPOPS, QUORUM}
 _OF_RUN = {MODULES, DOUBTS, WRONG, DRAWS, OUTPUT_FILES, OUTPUT_FOLDER, CHANGED_INPUT, COLLECTED}
-_RESERVED = _OF_PROJECT | _OF_RUN
+_RESERVED = _OF_PROJECT | _OF_RUN | {WRONG_CALLS, FINDINGS}
 
 
 def of_computer(host: int | str, platform: str, is_scripts: bool) -> dict[str, str]:

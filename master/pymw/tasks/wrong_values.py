@@ -9,7 +9,7 @@ The reasons are a fact of the task's log, so a run saves them with the value, wh
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Container, Iterable
 from typing import Any
 
 from pymw import terminal
@@ -22,12 +22,20 @@ RAISE, WARN = "raise", "warn"  # the values of the option `doubts`
 _MAX_REASONS = 5  # of one task: a volunteer can give any number
 
 
-def note(end: Ending, reasons: Iterable[Reason]) -> list[Reason]:
-    """Put the first few reasons into the facts of an ending, and return them."""
+def note(end: Ending, reasons: Iterable[Reason], calls: list[int] | None) -> list[Reason]:
+    """Put the first few reasons into an ending's facts, and return them. In a chunk, they fail `calls`."""
     kept = list(dict.fromkeys(reasons))[:_MAX_REASONS]
     lines = [f"{reason.cause.value} {terminal.in_a_line(reason.message)}" for reason in kept]
     end.facts = {**end.facts, log_facts.WRONG: "\n".join(lines)}
+    if calls is not None:
+        end.facts[log_facts.WRONG_CALLS] = " ".join(map(str, calls))
     return kept
+
+
+def wrong_calls(end: Ending, count: int) -> Container[int]:
+    """Return the positions of the calls that fail in a chunk of `count`, which has raised DoubtError."""
+    positions = end.facts.get(log_facts.WRONG_CALLS)
+    return set(map(int, positions.split())) if positions else range(count)
 
 
 def reasons_of(end: Ending) -> list[Reason]:

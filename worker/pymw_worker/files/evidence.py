@@ -7,26 +7,31 @@
 The master decides, because only it knows what the program has (pymw/files/returning/lost_work.py).
 """
 
+import os
 import re
 import time
 
-from pymw_worker import text
+from pymw_worker.files import lookup_purpose
+from pymw_worker.names import SLOT_VARIABLE
+from pymw_worker.task_api import call_findings, series
 
 # The kinds of lines in the report, besides those of file_watch.py:
 SOUGHT = "sought"  # a path that a call has looked for in vain
 SEARCHED = "searched"  # like LISTED, for a pattern of a call
-LEFT = "left"  # a file that was there at the end of a call of a job that continues
-INCIDENTAL = "incidental"  # a log, or a file that only an import or an initializer has written
+LEFT = "left"  # a file that one of the several calls of a job has written and left
+INCIDENTAL = (
+    "incidental"  # a log, or a file that only an import, an initializer or an earlier job has written
+)
+CONTENTS = "contents"  # an input with a new time and its old size; the number is from `number_of`
 
 _MAX_NOTED = 1000
-_MAX_LEFT = 50
 _PAUSE, _PAUSE_FACTOR = 0.05, 20  # seconds between two looks at a folder, and the same in their durations
-_REMOVING = frozenset(["remove", "unlink", "rmtree", "rmdir"])
 _CACHE = re.compile(r"cache|(\A|/)joblib(/|\Z)", re.IGNORECASE)
 
 # By name: the state after loading the function; None if no change counts. A kept process still has these.
 _incidental = {}
-_removes = {}  # the answers of `is_about_to_remove`, by code and position
+# By name: the state of what a call has made after missing it. A kept process still has these, too.
+_substitutes = {}
 
 
 def is_cache(name):
@@ -34,29 +39,9 @@ def is_cache(name):
     return bool(_CACHE.search(name))
 
 
-def is_about_to_remove(frame):
-    """Return whether the next function that a frame calls, after the present one, removes files."""
-    if not text.PYTHON_3:
-        return False
-    place = frame.f_code, frame.f_lasti
-    if place not in _removes:
-        if len(_removes) >= _MAX_NOTED:
-            _removes.clear()
-        _removes[place] = bool(_REMOVING.intersection(_names_before_next_call(*place)))
-    return _removes[place]
-
-
-def _names_before_next_call(code, position):
-    import dis
-
-    names = []
-    for step in getattr(dis, "get_instructions", lambda code: ())(code):  # since Python 3.4
-        if step.offset > position:
-            if step.opname.startswith("CALL") and names:
-                break
-            if step.opcode in dis.hasname:
-                names.append(step.argval)
-    return names
+def number_of(digest):
+    """Return the number by which the report identifies contents, given their hexadecimal SHA-256."""
+    return int(digest[:14], 16)
 
 
 class Evidence(object):
@@ -72,11 +57,14 @@ class Evidence(object):
     def __init__(self, state_of):
         self.has_begun = False
         self._state_of = state_of
-        self._sought = {}  # by name: whether the call has wanted the contents
-        self._sought_by_call = {}  # the same for the running call
-        self._patterns, self._new_patterns = set(), []
-        self._written, self._left = set(), set()
+        self._sought = {}  # by name: whether it counts even if the task creates that path
+        self._patterns = set()
+        self._remembered = set()  # the names and patterns whose answers stay in a cache
+        self._substitutes = _substitutes if SLOT_VARIABLE in os.environ else {}
+        self._written = set()
+        self._left = {}  # the state of each file when it was last reported
         self._next_look = 0.0
+        self._first_unseen = None  # the position of the first call since the last look
 
     def begin(self):
         """Note that a call begins."""
@@ -88,33 +76,63 @@ class Evidence(object):
     def accept(self, names):
         """Note that the present contents of these files are no call's work."""
         for name in names[:_MAX_NOTED]:
-            _incidental.setdefault(name, self._state_of(name))
+            state = self._state_of(name)
+            may_note = _incidental[name] is not None if name in _incidental else len(_incidental) < _MAX_NOTED
+            if state and may_note:
+                _incidental[name] = state
 
-    def note_missed(self, name, wants_contents):
-        """Note a path that a call has not found."""
-        if len(self._sought_by_call) < _MAX_NOTED:
-            self._sought_by_call[name] = wants_contents or self._sought_by_call.get(name, False)
+    def end_job(self, written):
+        """Note that these files are reported. They stay in a kept process, and must not fail its next job."""
+        if SLOT_VARIABLE in os.environ:
+            self.accept(written)
 
-    def note_found(self, name):
-        """Note that a call has read a file, which it may have missed before."""
-        self._sought_by_call.pop(name, None)
-
-    def forget_call(self):
-        """Note that a call has raised an exception. What it has missed must not fail the job's others."""
-        self._sought_by_call = {}
-
-    def end_call(self):
-        """Note that a call has returned."""
-        for name, wants_contents in self._sought_by_call.items():
-            if len(self._sought) < _MAX_NOTED:
-                self._sought[name] = wants_contents or self._sought.get(name, False)
-        self._sought_by_call = {}
+    def note_missed(self, name, is_certain):
+        """Note a path that a call has not found. If it `is_certain`, it counts even if it appears later."""
+        if len(self._sought) < _MAX_NOTED:
+            self._sought[name] = is_certain or self._sought.get(name, False)
+            self._note_purpose(name)
 
     def note_pattern(self, pattern):
         """Note a call's search."""
-        if pattern not in self._patterns and len(self._patterns) < _MAX_NOTED:
+        if len(self._patterns) < _MAX_NOTED:
             self._patterns.add(pattern)
-            self._new_patterns.append(pattern)
+            self._note_purpose(pattern)
+
+    def _note_purpose(self, name):
+        if len(self._remembered) < _MAX_NOTED and lookup_purpose.is_remembered():
+            self._remembered.add(name)
+
+    def is_remembered(self, name):
+        """Return whether later calls of this process may use the answer for a path or a pattern."""
+        return name in self._remembered
+
+    def is_substitute(self, name):
+        """Return whether an earlier call has made a path after missing it: it is not the program's."""
+        return name in self._substitutes and self._substitutes[name] == self._state_of(name)
+
+    def note_found(self, name):
+        """Note that a call has read a file, which it may have missed before."""
+        self._sought.pop(name, None)
+
+    def forget_call(self):
+        """Note that a call has raised an exception. What it has done must not fail the job's others."""
+        self._sought = dict([item for item in self._sought.items() if item[0] in self._remembered])
+        self._patterns &= self._remembered
+        if call_findings.running():
+            self.accept(list(self._written))
+            self._written = set()
+
+    def may_concern_call(self):
+        """Return whether one of a job's several calls has just returned, and may have something to report."""
+        position = call_findings.position()
+        if position is None:
+            return False
+        if self._first_unseen is None or position < self._first_unseen:  # a series may repeat calls
+            self._first_unseen = position
+        return bool(self._sought or self._patterns or self._written) or self._is_look_due()
+
+    def _is_look_due(self):
+        return time.time() >= self._next_look or series.current().is_last
 
     def note_written(self, name, is_incidental):
         """Note a file that is opened for writing."""
@@ -124,29 +142,39 @@ class Evidence(object):
             self._written.add(name)
 
     def take_sought(self, has_appeared):
-        """Return the new missed paths, without those that were only tested for, and have appeared."""
-        self.end_call()
+        """Return the missed paths since the last time, without the uncertain ones that have appeared."""
         sought, self._sought = self._sought, {}
-        return [name for name in sorted(sought) if sought[name] or not has_appeared(name)]
+        appeared = set(filter(has_appeared, sought))
+        for name in appeared:
+            if sought[name] and (len(self._substitutes) < _MAX_NOTED or name in self._substitutes):
+                self._substitutes[name] = self._state_of(name)
+        return [name for name in sorted(sought) if sought[name] or name not in appeared]
 
     def take_patterns(self):
-        """Return the new patterns."""
-        patterns, self._new_patterns = self._new_patterns, []
+        """Return the patterns since the last time."""
+        patterns, self._patterns = self._patterns, set()
         return patterns
 
-    def take_left(self, find_changed):
-        """Return some files that a call has left. Now and then, `find_changed` adds compiled code's."""
+    def take_written(self, before):
+        """Return the files that the last call has opened and left, given the states before the job."""
         names, self._written = self._written, set()
-        if len(self._left) >= _MAX_LEFT:
-            return []
-        now = time.time()
-        if now >= self._next_look:
-            names.update(find_changed())
-            self._next_look = time.time() + max(_PAUSE, _PAUSE_FACTOR * (time.time() - now))
-        names = sorted(names - self._left)
-        left = [name for name in names if self._state_of(name) and not self._is_incidental(name)]
-        self._left.update(left)
-        return left
+        return self._newly_left([name for name in names if self._state_of(name) != before.get(name)])
+
+    def take_unseen(self, find_changed):
+        """Return the other files that calls have left, and the first such call. Short calls share a look."""
+        if not self._is_look_due():
+            return [], None
+        began = time.time()
+        names = [name for name in find_changed() if self._state_of(name) != self._left.get(name)]
+        self._next_look = time.time() + max(_PAUSE, _PAUSE_FACTOR * (time.time() - began))
+        first, self._first_unseen = self._first_unseen, None
+        return self._newly_left(names), first
+
+    def _newly_left(self, names):
+        left = [name for name in sorted(names) if self._state_of(name) and not self._is_incidental(name)]
+        for name in left:
+            self._left[name] = self._state_of(name)
+        return left[:_MAX_NOTED]
 
     def incidental(self):
         """Return the files that may be left behind."""

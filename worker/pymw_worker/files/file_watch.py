@@ -19,7 +19,7 @@ import stat
 import sys
 
 from pymw_worker import names, text
-from pymw_worker.files import evidence, import_writes, withheld
+from pymw_worker.files import evidence, import_writes, lookup_purpose, withheld
 
 MISSED = "pymw: not in the task's folder: "  # begins a line with a path that the task has not found
 MISMATCH = "pymw: the value has a path of this computer\n"  # a whole line
@@ -48,6 +48,7 @@ MAX_LINES = 2000  # of one kind
 _MAX_ANEW = 200
 _MAX_READ = 100
 _MAX_NOTED = 1000
+_MOST_COMPARED = 1 << 25  # bytes of a changed input that are read again after each call
 
 _NOT_FOUND = (errno.ENOENT, errno.EACCES, errno.EPERM, errno.EROFS)
 _READ, _ASK, _LIST, _REMOVE = "read", "ask", "list", "remove"
@@ -100,9 +101,22 @@ def tell(lines):
         pass
 
 
+def _tell_of_call(entries, first=None, is_remembered=False):
+    """Report entries that hold only for the running call, or as findings.of_call and of_process say."""
+    findings = sys.modules.get("pymw_worker.task_process.findings")
+    if not entries:
+        return
+    if findings is None:
+        tell(_lines(entries))
+    elif is_remembered:
+        findings.of_process(_lines(entries))
+    else:
+        findings.of_call(_lines(entries), first)
+
+
 def tell_refused(kind, name):
     """Report that a call has caught the exception for a file in a list of withheld.py, given its kind."""
-    tell(_lines([(kind, 0, name)]))
+    _tell_of_call([(kind, 0, name)])
 
 
 def fits(name, pattern):
@@ -165,11 +179,12 @@ class Watch(object):
         # A volunteer's worker may give the task a link as its home, and Hugging Face's library resolves that.
         self._user_homes = user_home and [user_home, slashed(os.path.realpath(user_home))]
         self.is_ending = False
-        self._listdir, self._lstat = os.listdir, os.lstat
+        self._listdir, self._lstat, self._open = os.listdir, os.lstat, os.open
         self._withheld = withheld.Lists(folder)
         self.evidence = evidence.Evidence(lambda name: _state(self._lstat, self._place(name)))
         self._has_searched = False  # whether `glob` was called: not every way to search is replaced
         self._before = {}
+        self._counts_of_inputs = {}  # by pattern
         self._asked = {}  # whether the task has found a name in its folder
         self._written = {}  # kind and number, by name
         self._missed, self._incomplete, self._removed = [], set(), set()
@@ -178,7 +193,7 @@ class Watch(object):
 
     def begin(self):
         """Note the state of the folder, when the call has all its inputs."""
-        self._before = self._states()
+        self._before, self._counts_of_inputs = self._states(), {}
         self.evidence.begin()
         import_writes.begin(self._before)
 
@@ -207,9 +222,9 @@ class Watch(object):
         is_missed = is_new if use == UPDATED else error == errno.ENOENT
         if use in (_READ, _ASK, _LIST, UPDATED) and (is_missed or use == _LIST or is_absolute(name)):
             self._check_withheld(use, name)
-        self._note_evidence(use, function, name, error is None, is_new)
+        self._note_evidence(use, function, name, mode, error is None, is_new)
 
-    def _note_evidence(self, use, function, name, is_found, is_new):
+    def _note_evidence(self, use, function, name, mode, is_found, is_new):
         """Note a use that may fail the task."""
         is_inside = not (name.startswith(("~/", "../")) or is_absolute(name))
         if is_inside and is_found and use in (ANEW, APPENDED, UPDATED):
@@ -220,9 +235,17 @@ class Watch(object):
             self.evidence.note_found(name)
         # These create a file that is missing, and then read it.
         has_begun_anew = is_found and (function == "connect" or name in self._incomplete)
-        if (has_begun_anew or (not is_found and use in (_READ, _ASK, _LIST, UPDATED))) and is_new:
-            if name not in self._removed and self._counts(name, use in (_ASK, _LIST)):
-                self.evidence.note_missed(name, use not in (_ASK, _LIST))
+        is_claimed = is_found and use == UPDATED and "x" in str(mode) and self._is_from_program()
+        is_lookup = use in (_READ, _ASK, _LIST, UPDATED)
+        is_missed = is_new and (has_begun_anew or is_claimed or (is_lookup and not is_found))
+        if is_missed or (is_lookup and self.evidence.is_substitute(name)):
+            is_only_test = use in (_ASK, _LIST)
+            if name not in self._removed and self._counts(name, is_only_test):
+                # Libraries test for a file before they overwrite it, and calls wait for absolute paths.
+                is_own_test = (
+                    lookup_purpose.CAN_READ_CODE and self._is_from_program() and not is_absolute(name)
+                )
+                self.evidence.note_missed(name, is_own_test or not is_only_test)
         elif use == _LIST and is_inside and not (self._has_searched and _is_from_glob()):
             self._note_search(posixpath.normpath(escaped(name) + "/*"))
 
@@ -239,7 +262,7 @@ class Watch(object):
             return False
         if not self._is_from_program():
             return bool(is_of_program) and not evidence.is_cache(below(name, self._homes) or name)
-        return not (is_only_test and evidence.is_about_to_remove(_frame_of_asker()))
+        return not (is_only_test and lookup_purpose.is_idle_test(_frame_of_asker()))
 
     def _check_withheld(self, use, name):
         """Raise RuntimeError if the task has looked for a file that its program has kept back."""
@@ -479,14 +502,30 @@ class Watch(object):
         incidental = [(evidence.INCIDENTAL, 0, name) for name in self.evidence.incidental()]
         incidental += import_writes.entries(lambda name: _state(self._lstat, self._place(name)))
         # These come first, because a long report is cut off.
-        tell(_lines(self._lookups(aliases) + incidental) + _lines(entries) + self._lines_of_missed())
+        self._report_lookups(aliases)
+        tell(_lines(incidental + self._contents(changes, None)) + _lines(entries) + self._lines_of_missed())
+        self.evidence.end_job(list(changes))
 
     def report_call(self, aliases):
         """Tell the master what may fail the call that has just returned, in a job that continues."""
-        left = [(evidence.LEFT, 0, name) for name in self.evidence.take_left(self._changed_files)]
-        entries = self._lookups(aliases) + left
-        if entries:
-            tell(_lines(entries))
+        self._report_lookups(aliases)
+        self._report_left(self.evidence.take_written(self._before), None)
+        self._report_left(*self.evidence.take_unseen(self._changed_files))
+
+    def _report_left(self, names, first):
+        left = [(evidence.LEFT, 0, name) for name in names]
+        _tell_of_call(left + self._contents(names, _MOST_COMPARED), first)
+
+    def _contents(self, names, most_bytes):
+        """Return the entries for those of some changed files that may only have been touched."""
+        entries = []
+        for name in sorted(names):
+            before, now = self._before.get(name), _state(self._lstat, self._place(name))
+            if before and now and before[0] == now[0] and (most_bytes is None or now[0] <= most_bytes):
+                digest = _digest(self._open, self._place(name))
+                if digest:
+                    entries.append((evidence.CONTENTS, evidence.number_of(digest), name))
+        return entries
 
     def accept_files(self):
         """Note that the files so far are an initializer's, and no call's results."""
@@ -496,10 +535,13 @@ class Watch(object):
         states = self._states()
         return [name for name in states if self._before.get(name) not in (states[name], _LINK)]
 
-    def _lookups(self, aliases):
-        """Return the entries for the calls' lookups since the last time."""
+    def _report_lookups(self, aliases):
+        """Report the calls' lookups since the last time."""
         entries = [(evidence.SOUGHT, 0, name) for name in self.evidence.take_sought(self._has_appeared)]
-        return entries + self._listings(aliases, self.evidence.take_patterns(), evidence.SEARCHED)
+        entries += self._listings(aliases, self.evidence.take_patterns(), evidence.SEARCHED)
+        remembered = [entry for entry in entries if self.evidence.is_remembered(entry[2])]
+        _tell_of_call(remembered, is_remembered=True)
+        _tell_of_call([entry for entry in entries if entry not in remembered])
 
     def _has_appeared(self, name):
         """Return whether the task has created a path that it has missed, or has waited for it."""
@@ -523,13 +565,12 @@ class Watch(object):
         return [(READ, 0, name) for name in inputs + sorted(self._begun.difference(inputs))]
 
     def _listings(self, aliases, patterns, kind):
-        if not patterns:
-            return []
-        inputs = [name for name in self._before if is_listed(name) and not below(name, aliases)]
-        entries = []
-        for pattern in sorted(patterns):
-            entries.append((kind, len([name for name in inputs if fits(name, pattern)]), pattern))
-        return entries
+        counts = self._counts_of_inputs
+        new = [pattern for pattern in patterns if pattern not in counts]
+        inputs = new and [name for name in self._before if is_listed(name) and not below(name, aliases)]
+        for pattern in new:
+            counts[pattern] = len([name for name in inputs if fits(name, pattern)])
+        return [(kind, counts[pattern], pattern) for pattern in sorted(patterns)]
 
     def _uses_outside(self):
         # A volunteer's files are none of the master's business, and the task has filled its home itself.
@@ -688,6 +729,25 @@ def _state(lstat, path):
     if stat.S_ISLNK(status.st_mode):
         return _LINK
     return status.st_size, status.st_mtime, status.st_ino
+
+
+def _digest(open_descriptor, path):
+    """Return the SHA-256 of a file; None if it cannot be read."""
+    import hashlib
+
+    digest = hashlib.sha256()
+    try:
+        descriptor = open_descriptor(path, os.O_RDONLY | getattr(os, "O_BINARY", 0))
+        try:
+            block = os.read(descriptor, 1 << 20)
+            while block:
+                digest.update(block)
+                block = os.read(descriptor, 1 << 20)
+        finally:
+            os.close(descriptor)
+    except EnvironmentError:
+        return None
+    return digest.hexdigest()
 
 
 def _touch(path):

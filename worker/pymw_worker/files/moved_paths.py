@@ -103,11 +103,8 @@ class Paths(object):
         steps = file_watch.from_folder(path, slashed(self._folder))
         return posixpath.normpath(posixpath.join(slashed(self._origins["."]), steps))
 
-    def around(self, function, calls=None):
-        """Return a function that calls this one with the task's paths, and returns the program's.
-
-        `calls` is the wrapper of wrappers/calls.py that calls it, if there is one.
-        """
+    def around(self, function):
+        """Return a function that calls this one with the task's paths, and returns the program's."""
         of_loading = len(withheld.refusals)  # these concern all calls
 
         def call(*args, **kwargs):
@@ -124,10 +121,9 @@ class Paths(object):
             except:
                 evidence.forget_call()
                 raise
-            evidence.end_call()
             if withheld.refusals:  # it has caught the exception, so its value is not the program's
                 file_watch.tell_refused(*withheld.refusals[0])
-            if getattr(calls, "has_parts", False):  # this value may leave long before the job's report
+            if evidence.may_concern_call():
                 self._places.report_call()
             return self._restored_value(value, folder)
 

@@ -147,7 +147,7 @@ class Places(object):
         """Return a function that calls this one with the files in place, and takes its name in `module`."""
         called = function
         if self.paths and type(function).__module__ == _CALLS:  # its calls' arguments are still pickles
-            function.function = self.paths.around(function.function, function)
+            function.function = self.paths.around(function.function)
         elif self.paths:
             called = self.paths.around(function)
         elif not text.PYTHON_3:
@@ -353,7 +353,7 @@ class Places(object):
         return bool(outputs.chosen({name: None}, patterns, {}))
 
     def report_call(self):
-        """Report what may fail a call whose job continues."""
+        """Report what may fail one of the several calls of a job."""
         quietly(self.watch.report_call, [short for short, _ in self._links])
 
     def _report(self):

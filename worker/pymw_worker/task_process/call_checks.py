@@ -21,7 +21,7 @@ import time
 import types
 import weakref
 
-from pymw_worker.task_api import series
+from pymw_worker.task_api import call_findings, series
 
 try:
     from _thread import _local  # novm
@@ -292,7 +292,8 @@ class _Sharing(_local):
     """The checks that the calls of this thread share: other libraries' workers run tasks in several threads.
 
     Attributes:
-        put_off: The array of each outstanding check; None unless calls may share checks.
+        put_off: For each outstanding check: its array, and the positions of the first and the last call that
+            it covers. None unless calls may share checks.
     """
 
     put_off = None
@@ -317,21 +318,25 @@ class _Process(object):
             self.checks[check.name].append(check)
 
     def run_or_put_off(self, checks, after_seeding):
-        """Make checks now, except slow ones that the job's last call can make for all."""
+        """Make checks now, except slow ones that a later call can make for all."""
         put_off = _sharing.put_off
-        if put_off is not None and not self.has_time():
+        if put_off is not None and (put_off or not self.has_time()):
+            position = call_findings.position()
             for check in checks:
                 if isinstance(check, SharedArray):
-                    put_off[check] = check.hold()
+                    first = put_off[check][1] if check in put_off else position
+                    put_off[check] = check.hold(), first, position
             checks = [check for check in checks if check not in put_off]
+            if self.has_time():
+                catch_up()
         self.run(checks, after_seeding)
 
     def has_time(self):
         """Return whether checks have not taken more than their share: calls may be short, arrays large."""
         return self._seconds <= _FREE_SECONDS + _SHARE_OF_TIME * (time.time() - self._began)
 
-    def run(self, checks, after_seeding=False):
-        """Report the findings of some checks; return the names in these findings."""
+    def run(self, checks, after_seeding=False, calls=None):
+        """Report the findings of some checks, as `report` does; return the names in these findings."""
         began = time.time()
         names = []
         for check in checks:
@@ -339,7 +344,7 @@ class _Process(object):
                 check.excuse_seeding()
             if _has_evidence(check) and check.name not in names:
                 names.append(check.name)
-                report(check.finding, check.name)
+                report(check.finding, check.name, calls)
         self._seconds += time.time() - began
         return names
 
@@ -355,15 +360,21 @@ def watch(checks):
 
 
 def begin_sharing():
-    """Let the following calls share slow checks: none of their values leaves before `end_sharing`."""
+    """Let the following calls share slow checks: no value leaves while one `is_outstanding`."""
     _sharing.put_off = {}
+
+
+def is_outstanding():
+    """Return whether calls have put off a check, so that their values must not leave yet."""
+    return bool(_sharing.put_off)
 
 
 def catch_up():
     """Make the checks that calls have put off."""
     if _sharing.put_off:
         put_off, _sharing.put_off = _sharing.put_off, {}
-        _process.run(list(put_off))
+        for check, (_, first, last) in put_off.items():
+            _process.run([check], calls=None if first is None else (first, last))
 
 
 def end_sharing():
@@ -422,11 +433,9 @@ class FunctionChecks(object):
                 checks.append(check)
         return checks
 
-    def after_call(self, checks_of_call, variables):
-        """Report what the call has done, given the names of the variables that its function has got."""
+    def after_call(self, checks_of_call):
+        """Report what the call has done, except the findings in PROVEN."""
         self._report_imports()
-        if _process.checks:
-            self._report_proven(variables)
         self._report_changes(checks_of_call)
 
     def _report_imports(self):
@@ -441,11 +450,18 @@ class FunctionChecks(object):
                 self.unsent_modules.remove(name)
                 report(UNSENT_MODULE, name)
 
-    def _report_proven(self, variables):
+    def report_proven(self, variables, changes=None):
+        """Report those findings, given the names of the function's variables and their TaskChanges."""
+        if not _process.checks:
+            return
         _process.run(_process.checks.pop(ARGUMENT, []))
         # The process may still have the variables of other functions, which this one cannot reach.
         of_variables = list(_process.checks.items())
         checks = [check for name, checks in of_variables if name in variables for check in checks]
+        if changes is not None:  # it compares large variables anyway, and lets short calls share that
+            arrays = [check for check in checks if isinstance(check, SharedArray)]
+            unwritten = [check for check in arrays if changes.is_unchanged(check.hold())]
+            checks = [check for check in checks if check not in unwritten]
         _process.run_or_put_off(checks, self.seeds_itself)
 
     def _report_changes(self, checks_of_call):
@@ -532,13 +548,15 @@ def _has_evidence(check):
         return True
 
 
-def report(finding, name):
-    """Tell the master of a finding about a variable."""
+def report(finding, name, calls=None):
+    """Tell the master of a finding about a variable. `calls` are the first and last that share its check."""
     line = "%s%s %s\n" % (REPORT, finding, name)
     findings = sys.modules.get("pymw_worker.task_process.findings")
     if findings is not None:
-        if finding in PROVEN:  # it belongs to this call, which may be dropped, or reported after earlier ones
-            series.hold(lambda: findings.of_files([line]))
+        if calls is not None:  # these may be dropped, or reported after earlier ones
+            series.hold(lambda: findings.of_files([call_findings.in_calls(calls[0], calls[1], line)]))
+        elif finding in PROVEN:
+            findings.of_call([line])
         else:
             findings.of_process([line])
         return

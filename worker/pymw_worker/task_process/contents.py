@@ -69,6 +69,7 @@ class Contents(object):
 
     Attributes:
         size: A measure of the time that a comparison takes, in elements; 0 if nothing can change.
+        arrays: The ids of the arrays in which a comparison finds any write, except small ones.
     """
 
     def __init__(self, named_values, own_modules, reads_large_arrays, is_rough=False):
@@ -77,6 +78,7 @@ class Contents(object):
         self._reads_large_arrays = reads_large_arrays
         self._room = _MAX_ROUGHLY if is_rough else None
         self._attributes = {} if is_rough else None  # see _Checksum
+        self.arrays = set()
         self._containers = []  # (name, container, its copy)
         self._plain = []  # the arguments of Elements
         self._views = []
@@ -131,6 +133,7 @@ class Contents(object):
             pickled_count = len(self._library_objects)
         if pickled_count > first_count:
             checksum = self._note_checksum(self._library_objects)
+        self.arrays = checksum.arrays
         return checksum.size
 
     def _note_checksum(self, objects):
@@ -327,7 +330,7 @@ class _Checksum(object):
         is_first: Whether this checksum adds to `attributes` all that have a value.
 
     Attributes:
-        size: See Contents.
+        size, arrays: See Contents.
         forgetful_objects: Those in a first checksum whose pickles would omit added attributes.
     """
 
@@ -337,6 +340,7 @@ class _Checksum(object):
         self._is_first = is_first
         self._checksum = 0
         self.size = 0
+        self.arrays = set()
         self.forgetful_objects = []
         self._is_forgetful = {}  # by the id of a class
         self._array_type = getattr(sys.modules.get("numpy"), "ndarray", ())
@@ -348,6 +352,7 @@ class _Checksum(object):
         try:
             _Pickler(self).dump(objects)
         except Exception:
+            self.arrays = set()
             return None
         return self._checksum
 
@@ -406,6 +411,7 @@ class _Checksum(object):
         is_too_large = array.nbytes >= _LARGE_ARRAY and not self._reads_large_arrays
         if is_in_file or is_too_large or not array.flags.writeable:
             return None
+        self.arrays.add(id(array))
         elements = sys.modules["numpy"].asarray(array).ravel("K")
         if elements.nbytes >= _LARGE_ARRAY and _is_as_in_file(elements):
             self.size += elements.nbytes // 1024

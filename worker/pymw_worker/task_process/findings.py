@@ -15,7 +15,7 @@ from pymw_worker import names, text
 from pymw_worker.formats import log
 from pymw_worker.pickling import omitted_attributes
 from pymw_worker.system import durable
-from pymw_worker.task_api import series
+from pymw_worker.task_api import call_findings, series
 
 LOST_ATTRIBUTE = "lost-attribute"  # a finding like those of call_checks.py, but about a returned value
 LOST_CLASS = "lost-class"
@@ -86,6 +86,15 @@ def of_files(lines):
     _receivers[names.FILE_REPORT](lines)
 
 
+def of_call(lines, first=None):
+    """Save lines that hold only for the running call, or for all calls since the position `first`."""
+    calls = call_findings.running()
+    if calls is None:
+        series.hold(lambda: of_files(lines))
+    else:
+        calls.add(lines, first)
+
+
 def begin_process(slot):
     """Let `of_process` write into this slot."""
     _receivers[names.FINDINGS] = _File(slot, names.FINDINGS).add
@@ -112,11 +121,11 @@ def _of_lost_attribute(name):
         report(LOST_ATTRIBUTE, name)
 
 
-def report(finding, name):
-    """Save a finding in the form of call_checks.py."""
+def report(finding, name, is_remembered=False):
+    """Save a finding in the form of call_checks.py. One that a cache remembers holds for later calls, too."""
     from pymw_worker.task_process import call_checks  # few tasks need it
 
-    save = of_files if finding in PROVEN else of_process
+    save = of_call if finding in PROVEN and not is_remembered else of_process
     save(["%s%s %s\n" % (call_checks.REPORT, finding, name)])
 
 

@@ -11,6 +11,7 @@ import os
 import sys
 
 from pymw_worker import names
+from pymw_worker.files import lookup_purpose
 from pymw_worker.task_process import findings
 
 # These only pass on their caller's question.
@@ -54,7 +55,7 @@ def _report(finding, name):
             return
         frame = frame.f_back
     if frame is not None and name != names.LAYERS_VARIABLE and is_own_call(frame):
-        findings.report(finding, name)
+        findings.report(finding, name, lookup_purpose.is_remembered())
 
 
 def _watch_variables():

@@ -385,9 +385,10 @@ class State(object):
                 sys.settrace(tracer)
             if waiting is not None:
                 waiting.leave_function()
-            self.checks.after_call(checks_of_call, self._checked_names)
+            self.checks.after_call(checks_of_call)
             if changes is not None:
                 changes.after_call()
+            self.checks.report_proven(self._checked_names, changes)
             if self.pool is not None:
                 self.pool.after_call()
 

@@ -121,6 +121,7 @@ class TaskChanges(object):
         self._is_noted = False  # whether the following lists are up to date
         self._bindings = []
         self._small, self._large, self._large_kept = [], [], []  # the WatchedGroups with contents
+        self._unchanged = ()  # the large ones, unless the last call has changed one and counts
         self._wanted_owners = list(plan.owners)
         self._owners = []  # those of them that this process has
         self._namespaces = []  # their dictionaries
@@ -183,6 +184,7 @@ class TaskChanges(object):
         if self._stale and not self._running and old_copies.has_process_to_itself():
             self._replace_large_copies()
         self._running.append(None)
+        self._unchanged = ()
         if len(self._running) > 1:  # the other call needs its changes
             self._restores = self._is_noted = False
         elif self._stale or not self._is_noted:
@@ -347,6 +349,11 @@ class TaskChanges(object):
                 self._guarded(process.restore)
         self._running.pop()
 
+    def is_unchanged(self, array):
+        """Return True if the last call has not written to an array, or will be repeated if it has."""
+        all_contents = [watched.contents for watched in self._unchanged if watched.contents is not None]
+        return bool([each for each in all_contents if id(array) in each.arrays])
+
     def after_series(self):
         """Compare the contents whose changes stay, which the last calls have left unchecked."""
         if not self._running:
@@ -374,6 +381,7 @@ class TaskChanges(object):
             of_large = self._waiting.end_call(self._may_wait(changes))
             if of_large is None:  # `_start_over` follows
                 return
+            self._unchanged = () if of_large else self._large
             for watched in of_large:
                 _add(changes, watched, of_large[watched])
         for watched in self._large_kept:

@@ -14,7 +14,7 @@ import time
 from pymw_worker import checkpoint, errors, names, text
 from pymw_worker.formats.outcome import KILLED
 from pymw_worker.pickling import values
-from pymw_worker.task_api import progress_file, reports, series
+from pymw_worker.task_api import call_findings, progress_file, reports, series
 
 PAUSE = 30.0  # seconds between two checkpoints, at least
 COST = 20  # and at least this many times the duration of the last one
@@ -31,6 +31,7 @@ MAX_CRASHES = 20  # before any call has ended: then the computer is suspected, a
 _SPLIT_PAUSE = 0.05  # seconds between two looks for names.SPLIT, which would slow down the shortest calls
 _lexists = os.path.lexists  # taken now, because a call may replace it
 _LOOKUPS = "pymw_worker.task_process.lookups"  # it tells which call has lacked what; only workers import it
+_FINDINGS = "pymw_worker.task_process.findings"  # the processes of other libraries lack it
 _CALL_CHECKS = "pymw_worker.task_process.call_checks"  # only functions with a State have checks
 _ADDRESS = re.compile(" at 0x[0-9a-fA-F]+")
 # The cause of these may be the computer, or data that all calls share: the worker handles them for the job.
@@ -46,7 +47,6 @@ class Calls(object):
     Without `is_sent`, the values stay in this process and are not copied, like the value of a single call.
     """
 
-    has_parts = False  # whether the values of the running job may leave before its end
     _has_separate_tasks = False  # whether the program can end or repeat a single one of the calls
 
     def __init__(self, function, is_sent=True):
@@ -75,8 +75,7 @@ class Calls(object):
             the values, so that a reader which does not know of it refuses the result.
         """
         ended = _Ended(calls, seconds, in_parts)
-        self.has_parts = in_parts
-        call_checks = None if in_parts else sys.modules.get(_CALL_CHECKS)  # parts would leave unchecked
+        call_checks = sys.modules.get(_CALL_CHECKS)
         if call_checks is not None:
             call_checks.begin_sharing()
         try:
@@ -105,9 +104,10 @@ class _Outcome(object):
         failure: If it has failed: its entry in the failures that Calls returns.
         trace: Its traceback, if it has failed.
         marks: What Marks.measure has returned for it.
+        findings: As CallFindings has found them.
     """
 
-    value = pickle = failure = trace = marks = None
+    value = pickle = failure = trace = marks = findings = None
 
 
 class _Job(object):
@@ -127,6 +127,8 @@ class _Job(object):
         self._process = os.getpid()
         self._marker = _CallMarker()
         self._series = series.Series(self._attempt, self._accept)
+        findings = sys.modules.get(_FINDINGS) if self._is_sent else None
+        self._findings = call_findings.CallFindings(findings and findings.of_files)
 
     def run(self):
         """Return what Calls does."""
@@ -141,12 +143,13 @@ class _Job(object):
             self._series.settle()
         finally:
             self._series.close()
+            self._findings.close()
         self._marker.close()
         return ended.result(self._series.closing_seconds)
 
     def _attempt(self, position):
         """Make one call, and return its _Outcome; None in a fork that the function has made."""
-        ended, marks, outcome = self._ended, self._marks, _Outcome()
+        ended, marks, findings, outcome = self._ended, self._marks, self._findings, _Outcome()
         ended.begin_call(position)
         if marks:
             marks.begin()
@@ -159,6 +162,7 @@ class _Job(object):
             self._marker.set(position + 1, self._survives and ended.may_go_on())
             earlier_lookups = self._lookups and self._lookups.count()
             call = self._calls[position]
+            findings.position, findings.found = position, None
             try:  # not in a method of its own: tracebacks skip exactly one frame of ours
                 if type(call) is tuple:
                     value = self._function(*call)
@@ -175,6 +179,7 @@ class _Job(object):
                 # In a fork that the function has made, function.call ends the process.
                 if self._getpid() != self._process or not self._take_exception(outcome, earlier_lookups):
                     raise
+            outcome.findings, findings.position = findings.found, None
             if self._getpid() != self._process:
                 return None
         if marks:
@@ -191,6 +196,9 @@ class _Job(object):
         if outcome is None:
             return False
         goes_on = not self._marks or self._marks.write_end(outcome.marks)
+        if outcome.findings or self._findings.of_last_call:  # first, because the value may leave at once
+            self._findings.save(self._ended.position(), outcome.findings)
+            self._ended.is_report_full = self._findings.is_full()
         self._ended.add(outcome)
         if outcome.failure and outcome.failure[0] == CRASHED:
             return True
@@ -319,9 +327,11 @@ class _Ended(object):
 
     Attributes:
         first: The position of the call whose value is the first.
+        is_report_full: Whether there is no room for the findings of further calls.
     """
 
     def __init__(self, calls, seconds, in_parts):
+        self.is_report_full = False
         self._calls = calls
         self._seconds = seconds
         self._slot = os.environ.get(names.SLOT_VARIABLE)
@@ -342,7 +352,8 @@ class _Ended(object):
         """Return whether there is time and room for another call."""
         if self.values and self._is_late():
             return False
-        if self._traced >= MAX_TRACED and self._seconds is not None:  # another job has room for the rest
+        is_full = self._traced >= MAX_TRACED or self.is_report_full
+        if is_full and self._seconds is not None:  # another job has room for the rest
             return False
         # Later values could not leave either. The program divides the job, and finds the faulty call.
         return self._journal is None or not self._journal.has_unreturnable
@@ -352,7 +363,7 @@ class _Ended(object):
         if outcome.failure is not None:
             self._add_failure(outcome.failure, outcome.trace)
         self.values.append(outcome.value)
-        if self._journal is not None:
+        if self._journal is not None and not _is_check_outstanding():  # or a part would leave unchecked
             self.write_journal(outcome.pickle)
 
     def _add_failure(self, failure, trace):
@@ -455,6 +466,11 @@ class _Ended(object):
         """Close the journal: Windows removes no open file, and this process may be kept."""
         if self._journal is not None:
             self._journal.discard()
+
+
+def _is_check_outstanding():
+    call_checks = sys.modules.get(_CALL_CHECKS)
+    return call_checks is not None and call_checks.is_outstanding()
 
 
 def _open_journal(slot):

@@ -14,7 +14,7 @@ import re
 import sys
 import tempfile
 import time
-from collections.abc import Callable, Container, Iterable, Iterator
+from collections.abc import Container, Iterable, Iterator
 from contextlib import suppress
 from itertools import islice
 from pathlib import Path, PurePosixPath
@@ -39,6 +39,7 @@ from pymw.files.returning.implied_outputs import (
     listed_patterns,
     matching,
 )
+from pymw.files.returning.in_place import ProgramFolder
 from pymw.files.returning.naming import Naming, sentence
 from pymw.files.returning.wanted_files import Named, NamedByTasks
 from pymw.files.task_folder import is_hidden
@@ -94,12 +95,13 @@ class Differences:
 
     Args:
         workers: Where they run.
-        is_output: Returns whether a task has put a file in place.
+        folder: Has put their files in place.
     """
 
-    def __init__(self, workers: Workers, is_output: Callable[[Path], bool]) -> None:
+    def __init__(self, workers: Workers, folder: ProgramFolder) -> None:
         self._workers = workers
-        self._is_output = is_output
+        self._folder = folder
+        self._is_output = folder.has_written
         self._warnings = doubts.Doubts()
         self._advice = WarnOnce()
         self._naming = Naming()
@@ -123,15 +125,23 @@ class Differences:
         sought = list(report.of_kind(evidence.SOUGHT))
         if not self._workers.on_volunteers:  # the task has looked at this very computer
             sought = [name for name in sought if not file_watch.is_absolute(name)]
+        own = {*report.written, *report.of_kind(evidence.LEFT)}
+        # In any pool, it is a matter of chance which of several calls is the first to make a missing file.
+        sought = [name for name in sought if not (name in own and self._is_newer(name, task))]
         paths = _existing(sought)
         with suppress(OSError, ValueError):
             paths += self._unsent(task, [name for name in sought if relative_name(name) == name])
         with suppress(OSError, ValueError):
-            listed = list(self._not_listed(task, report, evidence.SEARCHED))
-            own = {*report.written, *report.of_kind(evidence.LEFT)} if listed else set()
+            listed = self._not_listed(task, report, evidence.SEARCHED)
             paths += [path for path in listed if path.as_posix() not in own]
         paths = list(dict.fromkeys(paths))[:_MAX_LACKING]
         return [path for path in paths if not self._is_library_login(task, path)]
+
+    def _is_newer(self, name: str, task: Task) -> bool:
+        """Return whether another task has created one of the program's files since this one's submission."""
+        with suppress(OSError, ValueError):
+            return self._folder.has_created(path_of(name, Path.cwd()), task.submitted)
+        return False
 
     def _has_own_folder(self, task: Task) -> bool:
         options = task.options
@@ -165,7 +175,7 @@ class Differences:
         wrote = f"{task.work.name} wrote "
         written = list(dict.fromkeys([*report.written, *report.of_kind(evidence.LEFT)]))
         left = _left_behind(written, _wanted(task, end, written), needed)
-        if left := lost_work.among(left, incidental):
+        if left := _without_touched(task, report, lost_work.among(left, incidental)):
             yield sentence(wrote, left, self._about_left(task, report, left)) + _IF_SCRATCH
         if unsent := lost_work.among(list(report.of_kind(file_watch.UNSENT)), incidental):
             yield sentence(wrote, unsent, _DID_NOT_COME_BACK)
@@ -367,6 +377,7 @@ class Differences:
         function, options = task.work.name, task.options
         wanted = _wanted(task, end, report.written)
         left = [] if has_raised or has_only_scratch(task) else _left_behind(report.written, wanted, lacking)
+        left = _without_touched(task, report, left)
         if end.files and not options.sends_named_files:  # the user has chosen, but may read an old version
             left = list(filter(_exists, left))
         still_wanted = [] if given_options(task).brings_named_outputs else sorted(wanted)
@@ -495,6 +506,16 @@ def _left_behind(written: list[str], wanted: set[str], lacking: list[Path]) -> l
     # Files with the same stem are parts of that version.
     stems = {_without_suffix(name) for name in written if _was_lacking(name, lacking)}
     return [name for name in left if _without_suffix(name) not in stems]
+
+
+def _without_touched(task: Task, report: FileReport, names: list[str]) -> list[str]:
+    """Return the names of some written files, except inputs that still have the program's contents."""
+    contents = report.of_kind(evidence.CONTENTS)
+    inputs = inputs_of(task) if contents else {}
+    touched = {
+        name for name in contents.keys() & inputs if contents[name] == evidence.number_of(inputs[name])
+    }
+    return [name for name in names if name not in touched]
 
 
 def _was_lacking(name: str, lacking: list[Path]) -> bool:

@@ -118,12 +118,17 @@ class ProgramFolder:
 
     def __init__(self) -> None:
         self._writers: dict[Path, _Writer] = {}
+        self._created: dict[Path, float] = {}  # the Unix time, for those that the program lacked until then
         self._lock = threading.Lock()
         self._naming = Naming()
 
     def has_written(self, path: Path) -> bool:
         """Return whether a task has put this file in place."""
         return path in self._writers
+
+    def has_created(self, path: Path, since: float) -> bool:
+        """Return whether the program lacked this file at a Unix time, and has since got it from a task."""
+        return self._created.get(path, 0.0) > since
 
     def remember(self, task: Task, end: Ending) -> None:
         """Note the files that a task has put in place, perhaps in an earlier program of the run."""
@@ -161,6 +166,8 @@ class ProgramFolder:
                 _refuse_other_parts(delivery)
             end.files = {}
             for name, step in delivery.steps.items():
+                if step.action is _Action.MOVE and not delivery.target(name).exists():
+                    self._created[delivery.target(name)] = time.time()
                 _carry_out(delivery, name, step.action)
                 if step.action not in (*_KEPT_ASIDE, _Action.SKIP):
                     end.files[name] = delivery.target(name)

@@ -42,7 +42,7 @@ future
 results
 programs
 files.data_files
-files.spool
+files.spool files.sent_links
 tasks
 files.listed_patterns
 files.file_names

@@ -42,6 +42,7 @@ module_listings.py the code that lists such a package only to find its modules
 originals.py      notices changes of the files that tasks read in place
 parcels.py        how the files of a call travel
 data_files.py     how those of a function do; programs/ builds on it
+sent_links.py     which of them are links to each other
 spool.py          keeps them out of memory if they are many
 file_names.py     the names that files have in a task; tasks/ builds on it
 listed_patterns.py the files that a pattern in `files=` matches; tasks/ builds on it, too

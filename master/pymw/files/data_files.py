@@ -37,7 +37,7 @@ from pymw_packager.private_files import own_keys, secret_rules
 from pymw_worker.formats import bundle, file_times
 
 from pymw.errors import ArgumentError, FunctionError
-from pymw.files import listed_patterns
+from pymw.files import listed_patterns, sent_links
 from pymw.files.file_names import name_in_home, relative_name
 from pymw.files.spool import PIECE, Content, Spool
 
@@ -198,12 +198,8 @@ def read(files: Files) -> DataFiles:
 
 def _symlinks(entries: list[_Entry]) -> list[str]:
     """Return the lines of the fact about the files that are links to other ones among them."""
-    links = {entry.name: entry.path.resolve() for entry in entries if entry.path.is_symlink()}
-    if not links:
-        return []
-    targets = [entry for entry in entries if entry.name not in links and not entry.same_as]
-    names = {entry.path.resolve(): entry.name for entry in targets}
-    return [f"{names[target]}\t{link}" for link, target in links.items() if target in names]
+    pairs = sent_links.within({entry.name: entry.path for entry in entries})
+    return [f"{target}\t{link}" for target, link in pairs]
 
 
 def _is_program(path: Path) -> bool:

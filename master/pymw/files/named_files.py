@@ -17,9 +17,9 @@ import re
 import threading
 import time
 from collections import defaultdict, deque
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from functools import partial
+from functools import cached_property, partial
 from pathlib import Path
 from typing import Any, NamedTuple, Protocol
 from weakref import WeakKeyDictionary, WeakValueDictionary
@@ -31,9 +31,9 @@ from pymw_worker.formats import bundle, container
 
 from pymw import terminal
 from pymw.errors import ArgumentError, FunctionError
-from pymw.files import data_files, guesses, package_data, parcels, strings, used_paths
+from pymw.files import data_files, guesses, package_data, parcels, sent_links, strings, used_paths
 from pymw.files.alike_calls import AlikeCalls
-from pymw.files.file_names import last_link
+from pymw.files.file_names import last_link, relative_name
 from pymw.files.input_versions import InputVersions
 from pymw.files.originals import Originals
 from pymw.files.parcels import Parcel
@@ -132,6 +132,11 @@ class _Reading:
     modules: frozenset[str] = frozenset()
     originals: Originals | None = None
     sent: dict[str, Path] = field(default_factory=dict)
+
+    @cached_property
+    def group(self) -> sent_links.Group:
+        """The sent files, to find the links between them and others."""
+        return sent_links.Group(self.sent)
 
 
 class _Shared(NamedTuple):
@@ -285,7 +290,8 @@ class NamedFiles:
             else:
                 version = self._input_version(task, of_call, uses, search)
                 task.bundle = self._bundle(code, function, shared, of_call, version)
-                self._add_parcels(task, self._parcels_of(of_call))
+                links = _links(task, [each.group for each in of_call], [shared.reading.group], shared.names)
+                self._add_parcels(task, self._parcels_of(of_call), links)
                 self._expect_outputs(task, uses, search)
                 held = function.in_objects | strings.in_library_objects(arguments)
                 self._warn_of_objects(
@@ -369,8 +375,9 @@ class NamedFiles:
                 own.append(Parcel(missing, None))
                 reason = "an argument of the command names it"
                 self._interface.will_publish({name: Outgoing(path, reason) for name, path in missing.items()})
+        links = _links(task, [sent_links.Group(each.files) for each in own], [], present)
         with self._lock:
-            self._add_parcels(task, [self._waiting_parcels.setdefault(each.key, each) for each in own])
+            self._add_parcels(task, [self._waiting_parcels.setdefault(each.key, each) for each in own], links)
 
     def _function(self, work: UserFunction, code: CodeBundle) -> _Function:
         function = self._functions.get(work)
@@ -544,7 +551,7 @@ class NamedFiles:
             self._waiting_parcels.setdefault(each.key, each) for each in parcels.few(own, self._parcel_memory)
         ]
 
-    def _add_parcels(self, task: Task, of_call: list[Parcel]) -> None:
+    def _add_parcels(self, task: Task, of_call: list[Parcel], links: list[sent_links.Pair]) -> None:
         own = list(dict.fromkeys(of_call))
         if not own or task.bundle is None:
             return
@@ -552,9 +559,22 @@ class NamedFiles:
             parcel.calls += 1
         task.carried = tuple(parcel.digests for parcel in own)
         stored = list(getattr(task.call, "stored", ()))
-        task.call = parcels.added(task.call, own, is_for_python_2=task.bundle.python.startswith("2."))
+        task.call = parcels.added(task.call, own, task.bundle.python.startswith("2."), links)
         if not self._interface.completes_calls:
             task.call = mapped_data.pickled(parcels.completed(task.call).call, stored)
+
+
+def _links(
+    task: Task, of_call: list[sent_links.Group], shared: list[sent_links.Group], in_bundle: Container[str]
+) -> list[sent_links.Pair]:
+    """Return the symbolic links that lead from or to the files of a call."""
+
+    def name_in_bundle(real_path: str) -> str | None:
+        name = relative_name(real_path)
+        listed = (Path(path) for _, path in task.options.matched_files())
+        return name if name and (name in in_bundle or file_hints.is_among(Path(real_path), listed)) else None
+
+    return sent_links.among(of_call, shared, name_in_bundle)
 
 
 def calls_of_map(iterables: Sequence[Any], star: bool) -> Iterator[tuple[Any, ...]]:

@@ -28,6 +28,7 @@ from pymw_worker.formats import file_times
 
 from pymw.errors import ArgumentError
 from pymw.files import data_files
+from pymw.files.sent_links import Pair
 from pymw.files.spool import Content, Spool, StreamedContainer, in_memory
 from pymw.programs.changes import fingerprint
 from pymw.programs.large_data import blobs
@@ -81,8 +82,7 @@ class Parcel:
         self.size = sum(map(data_files.size_of, files.values()))
         # Many programs write the same small file again for each call.
         self._members = _members(files, keeps_bytes=memory is None or memory.reserve(self))
-        self._facts = _facts(files)
-        self._container = StreamedContainer(worker.KIND, self._facts, self._members)
+        self._container = StreamedContainer(worker.KIND, {}, self._members)
         self.size = self._container.nbytes
         self.digests = {name: self._members[str(number)].sha256 for number, name in enumerate(files)}
         self.key = key_of(self.digests).hex()
@@ -101,19 +101,7 @@ class Parcel:
         """Return it as a separate file. Raises OSError; reading it raises ArgumentError as `data` does."""
         if not compress:
             return self._container
-        return StreamedContainer(worker.KIND, self._facts, self._members, Spool().add)
-
-
-def _facts(files: Mapping[str, Path]) -> dict[str, str]:
-    """Return the fact about the files that are symbolic links to others among them, if there are any."""
-    paths = list(files.values())
-    links = {number for number, path in enumerate(paths) if len(paths) > 1 and path.is_symlink()}
-    if not links:
-        return {}
-    targets = {os.path.realpath(path): number for number, path in enumerate(paths) if number not in links}
-    pairs = [(targets.get(os.path.realpath(paths[link])), link) for link in sorted(links)]
-    text = " ".join(f"{target}:{link}" for target, link in pairs if target is not None)
-    return {worker.SYMLINKS: text} if text else {}
+        return StreamedContainer(worker.KIND, {}, self._members, Spool().add)
 
 
 def _members(files: Mapping[str, Path], keeps_bytes: bool) -> dict[str, Content]:
@@ -226,10 +214,13 @@ def of(call: Any) -> tuple[Parcel, ...]:
     return call.parcels if isinstance(call, _CallWithParcels) else ()
 
 
-def added(call: bytes, parcels: list[Parcel], is_for_python_2: bool = False) -> bytes:
-    """Return pickled arguments that first put the files of these parcels into the task's folder."""
+def added(
+    call: bytes, parcels: list[Parcel], is_for_python_2: bool = False, links: Iterable[Pair] = ()
+) -> bytes:
+    """Return pickled arguments that first put these parcels' files and these links into the task's folder."""
+    names = [name for pair in links if "".join(pair).isprintable() for name in pair]  # valid UTF-8
     keys = " ".join(parcel.key for parcel in parcels)
-    putting = blobs.naming(_calling_first("put", [keys], call), blobs.of(call))
+    putting = blobs.naming(_calling_first("put", [keys, *names], call), blobs.of(call))
     return _needing(putting, parcels, is_for_python_2)
 
 

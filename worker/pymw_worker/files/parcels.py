@@ -11,12 +11,11 @@ import sys
 
 from pymw_worker import errors, names, text
 from pymw_worker.formats import container, file_times
-from pymw_worker.system import durable
+from pymw_worker.system import durable, paths
 
 NAME = "pymw_parcels"  # of this module in those pickles, which runs save; old_paths.py leads it here
 KIND = "bundle"  # this kind of container may have a long list of members
 LIST = "list"  # the member that names the files; the others have their numbers as names
-SYMLINKS = "symlinks"  # a fact such as "0:2 0:3": the members 2 and 3 are symbolic links to member 0
 # Parcels that are separate files of a job are in this folder, which never counts as a task's output.
 FOLDER = "__pycache__"
 # How a parcel is given: as bytes, as text, or as the name and digest of a separate file.
@@ -24,7 +23,7 @@ BYTES, BASE64, BESIDE = "bytes", "base64", "beside"
 
 _parcels = {}  # by key: the Container, and the task's folder
 _made = []  # for the running call: the path of each file with its size and time, and of each folder with None
-_linked = []  # for the running call: a PlacedFiles for each parcel with symbolic links
+_linked = []  # for the running call: the PlacedFiles with its symbolic links, if it has any
 _earlier = []  # the keys of the last call in this folder, which may be that of an earlier job
 
 
@@ -45,11 +44,14 @@ def receive(*arguments):
         _parcels[key] = parcel, folder
 
 
-def put(keys):
-    """Unpack the parcels of one call. Raises FormatError, IOError, OSError."""
+def put(keys, *links):
+    """Unpack the parcels of one call. Raises FormatError, IOError, OSError.
+
+    Args:
+        links: for each symbolic link, the name of its file and its own. Either may be of the code bundle.
+    """
     for key in keys.split(" "):
         parcel, folder = _parcels[key]
-        own = {}  # the paths of the files that `remove` will take, by their members
         for number, entry in enumerate(parcel.read(LIST).split("\0".encode("ascii"))):
             time, is_executable, name = entry.split(" ".encode("ascii"), 2)
             time = time.decode("ascii")
@@ -59,9 +61,8 @@ def put(keys):
             elif not (_is_worker() and _has_time(path, time)):  # there, from before the last checkpoint
                 continue
             _made.append((path, (parcel.members[str(number)].size, os.path.getmtime(path))))
-            own[str(number)] = path
-        if SYMLINKS in parcel.facts:
-            _link(parcel.facts[SYMLINKS], own)
+    if links and os.name == "posix":
+        _link(folder, links)
     _earlier[:] = [keys]
     if not _is_worker():  # a process of a pool would keep them until its next task
         _parcels.clear()
@@ -83,16 +84,16 @@ def remove():
             pass
 
 
-def _link(fact, paths):
-    """Turn the copies that a parcel's fact names into symbolic links."""
+def _link(folder, links):
+    """Turn copies into symbolic links."""
     from pymw_worker.files import placed_files
 
     placed = placed_files.PlacedFiles(_is_worker())
     _linked.append(placed)
-    for pair in fact.split(" "):
-        target, _, link = pair.partition(":")
-        if target != link and target in paths and link in paths:
-            placed.point(paths[target], paths[link])
+    link_paths = [paths.below(folder, name) for name in links]
+    for target, link in zip(link_paths[::2], link_paths[1::2]):
+        if os.path.realpath(link) != os.path.realpath(target):  # or the bundle has made it a link already
+            placed.point(target, link)
 
 
 def _has_time(path, time):

@@ -5,10 +5,10 @@ from __future__ import annotations
 import concurrent.futures
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import ExitStack
-from functools import partial
+from functools import cache, partial
 from os import PathLike
 from pathlib import Path
-from types import TracebackType
+from types import ModuleType, TracebackType
 from typing import TYPE_CHECKING, Any, ClassVar, Literal, ParamSpec, TypeVar
 
 from pymw_packager.user_path import user_path
@@ -19,7 +19,6 @@ from pymw.dispatching import displays
 from pymw.dispatching.dispatcher import Dispatcher, Match
 from pymw.dispatching.time_left import TaskSource
 from pymw.errors import FunctionError
-from pymw.files.named_files import ModulesNeedValues, NamedFiles, calls_of_map
 from pymw.files.returning import implied_outputs
 from pymw.files.returning.output_files import FOLDER, OutputFiles
 from pymw.files.task_folder import ImpliedOutputs
@@ -44,10 +43,18 @@ from pymw.tasks.options import Options, TaskOptions
 if TYPE_CHECKING:
     from typing_extensions import Unpack
 
+    from pymw.files.named_files import NamedFiles
+
 P = ParamSpec("P")
 T = TypeVar("T")
 
 _USUAL_CHECKED_SHARE = 1 / 50
+
+
+@cache
+def _import_named_files() -> ModuleType:
+    """Return the module that finds the files of calls. It imports thirty others, and few programs need it."""
+    return interrupts.import_module("pymw.files.named_files")
 
 
 class Master(concurrent.futures.Executor):
@@ -126,9 +133,10 @@ class Master(concurrent.futures.Executor):
 
     def _open(self, progress: bool | None, checked_share: float) -> None:
         """Open the interface, and start all that serves its tasks."""
-        self._task_class = self.task_class or self._interface.task_class
+        interface = self._interface  # a function that refers to `self` would keep a dropped master open
+        self._task_class = self.task_class or interface.task_class
         self._functions = UserFunctions(self._describe_workers())
-        self._named_files = NamedFiles(self._interface)
+        self._get_named_files = cache(lambda: _import_named_files().NamedFiles(interface))
         self._checked_options: Options | None = None
         self._warnings = WarnOnce()
         self._latest_loop = LatestLoop()
@@ -139,6 +147,12 @@ class Master(concurrent.futures.Executor):
         if checked_share and self._interface.kind in Interfaces.WITH_WORKER:
             checker = interrupts.import_module("pymw.spot_checks.checker")
             self._dispatcher.spot_checks = checker.Checker(checked_share, self._interface, self._dispatcher)
+
+    @property
+    def _named_files(self) -> NamedFiles:
+        """Finds the files that calls name. It is made on first use."""
+        named_files: NamedFiles = self._get_named_files()
+        return named_files
 
     def _describe_workers(self) -> Workers:
         is_local = not (self._interface.has_runtimes or self._interface.on_volunteers)
@@ -229,9 +243,10 @@ class Master(concurrent.futures.Executor):
         task = self._new_task(fn, args, kwargs, options.without_named_files if in_place else options)
         files_key = b""
         if self._looks_at_named_files(options):
+            named_files = _import_named_files()
             try:
                 files_key = self._named_files.add_to(task, args, kwargs, in_place, self._dispatcher.is_output)
-            except ModulesNeedValues as named:
+            except named_files.ModulesNeedValues as named:
                 modules = (*options.modules, *named.names)
                 return self._create(fn, args, kwargs, options.changed(modules=modules))
         if in_place:
@@ -390,7 +405,7 @@ class Master(concurrent.futures.Executor):
 
     def _expect_files(self, fn: Callable[..., Any], iterables: tuple[Any, ...], star: bool) -> None:
         if self._options.sends_named_files and not self._runs_in_place(self._options):
-            calls = calls_of_map(iterables, star)
+            calls = _import_named_files().calls_of_map(iterables, star)
             self._named_files.expect(fn, calls, self._options, self._dispatcher.is_output)
 
     def _map(
@@ -466,7 +481,8 @@ class Master(concurrent.futures.Executor):
         """
         other = self.options()
         other._options = self._with_place(self._options)
-        other._named_files = self._named_files.for_many_calls()
+        get_named_files = self._get_named_files
+        other._get_named_files = cache(lambda: get_named_files().for_many_calls())
         other._functions = self._functions.for_many_calls(shares_jobs)
         return other
 

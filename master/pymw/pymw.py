@@ -84,6 +84,7 @@ class PyMW_Master(Master):
         self._delete_files = delete_files
         self._task_files = TaskFiles()
         self._tasks = ResultQueue()
+        self._last_options: tuple[Any, Options] = (None, Options())  # with what they were made from
         self._started = int(time.time())
         self._numbers = itertools.count()
         super().__init__(registry.named("generic") if interface is None else interface, **options)
@@ -217,13 +218,19 @@ class PyMW_Master(Master):
         """Return the master's options, with a task's modules, functions and files added to its own."""
         own = self._options
         # As in the original, data files have their short names, whatever files the master has.
-        of_task = dict(Options().changed(files=tuple(data_files)).listed_files)
-        of_master = [file for file in own.files if file is True or file[0] not in of_task]
-        return own.changed(
-            modules=(*own.modules, *modules),
-            dep_funcs=(*own.dep_funcs, *dep_funcs),
-            files=(*of_master, *of_task.items()),
-        )
+        paths = tuple(data_files)
+        of_task = dict(Options().changed(files=paths).listed_files) if paths else {}
+        given = own, tuple(modules), tuple(dep_funcs), tuple(of_task.items())
+        last_given, options = self._last_options
+        if given != last_given:  # a loop's tasks share one object, which remembers what follows from it
+            of_master = [file for file in own.files if file is True or file[0] not in of_task]
+            options = own.changed(
+                modules=(*own.modules, *modules),
+                dep_funcs=(*own.dep_funcs, *dep_funcs),
+                files=(*of_master, *of_task.items()),
+            )
+            self._last_options = given, options
+        return options
 
     def _sends_source(self, modules: Any, dep_funcs: Any) -> bool:
         """Return whether a task with these travels as source, and so without the program's settings."""
@@ -234,9 +241,9 @@ class PyMW_Master(Master):
     ) -> PyMW_Task:
         task: Any = None
         if as_source:
-            task = self._source_task(without_class(function), args, options.changed(portable=True))
+            task = self._source_task(without_class(function), args, options.as_source)
         if not isinstance(task, PyMW_Task):
-            refused, task = task, self._create(function, args, {}, options.changed(portable=False))
+            refused, task = task, self._create(function, args, {}, options.as_pickle)
             task._refused = refused
         assert isinstance(task, PyMW_Task)
         task.is_of_original = True

@@ -105,3 +105,7 @@ BATCH_JOB = "job"
 
 # The copies of wrappers/command.py in stored bundles read this. Without it, a kill for memory fails the call.
 GIVES_KILLS_BACK = True
+
+# The output of single_file.py.
+LOG_SUFFIX = ".log"  # added to its name for the log
+STREAM_MARK = "pymw streams "  # on stdout, followed by the result's size, a newline, the result and the log

@@ -19,11 +19,6 @@ from pymw_worker.supervisor import environment
 from pymw_worker.supervisor.interruption import Interrupted, Interruption
 from pymw_worker.system import durable
 
-LOG_SUFFIX = ".log"
-STREAM_MARK = (
-    "pymw streams "  # an output that includes the log: this, the size of the result, a newline, result, log
-)
-
 
 def main():
     """Run the task with the arguments of this process, and exit.
@@ -70,7 +65,7 @@ def _task(folder, input_path, output_path):
     bundle = os.path.join(folder, names.BUNDLE)
     _extract(bundle)
     inputs = ["--bundle", bundle, "--arguments", input_path]
-    outputs = ["--result", output_path, "--log", output_path + LOG_SUFFIX]
+    outputs = ["--result", output_path, "--log", output_path + names.LOG_SUFFIX]
     return _run(Slot(folder), worker.parse(inputs + outputs))
 
 
@@ -94,9 +89,9 @@ def _copy(source, target):
 def _send(output_path):
     """Write result and log to stdout."""
     stream = _binary(1, "wb")
-    stream.write(("%s%d\n" % (STREAM_MARK, os.path.getsize(output_path))).encode("ascii"))
+    stream.write(("%s%d\n" % (names.STREAM_MARK, os.path.getsize(output_path))).encode("ascii"))
     stream.close()
-    for path in (output_path, output_path + LOG_SUFFIX):
+    for path in (output_path, output_path + names.LOG_SUFFIX):
         _copy(open(path, "rb"), _binary(1, "wb"))
 
 

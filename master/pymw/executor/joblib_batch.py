@@ -95,7 +95,7 @@ def _packed_calls(tasks: Tasks, batch: Any) -> list[Any]:
         call = by_objects[key]
         if isinstance(call, PackedCall):
             _, pickled = call.item
-            call = call._replace(item=[(shape, *places), pickled])  # see `load` in wrappers/calls.py
+            call = PackedCall([(shape, *places), pickled], call.modules, call.dependencies)  # see calls.load
         elif isinstance(call, tuple):  # threads get the arguments themselves
             call = shape, *values
         calls.append(call)

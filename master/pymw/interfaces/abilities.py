@@ -16,7 +16,6 @@ from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple, Protocol
 from pymw import results
 from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.errors import InterfaceError
-from pymw.files.publishing import Outgoing
 from pymw.future import Future, Recall
 from pymw.interfaces.job_table import Job, JobTable
 from pymw.interfaces.preparation import Preparation
@@ -35,6 +34,7 @@ if TYPE_CHECKING:
     from pymw_packager.layers.plan import Plan
 
     from pymw.boinc.protocol.abilities import Overview
+    from pymw.files.publishing import Outgoing
     from pymw.interfaces.stated_environment import StatedEnvironments
 
 Task = Future[Any]

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pickle
 import sys
 from collections.abc import Iterable
+from functools import cached_property
 from typing import Any
 
 import cloudpickle
@@ -88,7 +89,12 @@ class _WithoutArrays(pickle.Pickler):
 
     def __init__(self, file: Hash, store: Store, stored: list[Stored]) -> None:
         super().__init__(file, 5)
-        self._reducer = _Sizes(mapped_data.storing(store), stored)
+        self._store = store
+        self._stored = stored
+
+    @cached_property
+    def _reducer(self) -> _Sizes:
+        return _Sizes(mapped_data.storing(self._store), self._stored)
 
     def reducer_override(self, obj: Any) -> Any:
         is_array = issubclass(type(obj), getattr(sys.modules.get("numpy"), "ndarray", ()))

@@ -133,12 +133,12 @@ class UserFunction:
         """
         # Many calls may have the same table and different numbers. The numbers stay outside of the pickle, so
         # that the calls have the same bytes object, which the task then gets only once.
-        objects = tuple(value for value in args if type(value) not in ATOMS)
-        atoms_and_gaps = tuple(value if type(value) in ATOMS else ... for value in args)
+        objects = tuple([value for value in args if type(value) not in ATOMS])
+        atoms_and_gaps = tuple([value if type(value) in ATOMS else ... for value in args])
         with doubts.Collecting(self.doubts):
             _, call = self._pack_call(objects, {})
         call = self._reuse_if_equal(objects, call)
-        return call._replace(item=[atoms_and_gaps, call.item])
+        return PackedCall([atoms_and_gaps, call.item], call.modules, call.dependencies)
 
     def _reuse_if_equal(self, objects: tuple[Any, ...], call: PackedCall) -> PackedCall:
         ids = tuple(map(id, objects))
@@ -174,6 +174,8 @@ class UserFunction:
         self, needed: Dependencies, last_built: CachedBundle
     ) -> tuple[CachedBundle, Dependencies]:
         """Return a current bundle that has what arguments need, and what it has beyond the function's own."""
+        if needed == NO_DEPENDENCIES:
+            return self._bundles.current(NO_DEPENDENCIES), NO_DEPENDENCIES
         if not last_built.has_in_key(needed):
             return self._bundles.covering(needed)
         cached = self._bundles.current(NO_DEPENDENCIES)
@@ -189,8 +191,8 @@ class UserFunction:
     def _pack_several(
         self, stops: bool, calls: list[tuple[Any, ...] | PackedCall]
     ) -> tuple[CodeBundle, bytes]:
-        items = [call.item if isinstance(call, PackedCall) else call for call in calls]
-        packed_calls = [call for call in calls if isinstance(call, PackedCall)]
+        items = [call.item if type(call) is PackedCall else call for call in calls]
+        packed_calls = [call for call in calls if type(call) is PackedCall]
         stored: list[Any] = []
         modules: set[str] = set()
         for call in packed_calls:

@@ -444,6 +444,16 @@ class Options:
         return self.changed(files=self.listed_files)
 
     @cached_property
+    def as_source(self) -> Options:
+        """The same options for a function that travels as source."""
+        return self.changed(portable=True)
+
+    @cached_property
+    def as_pickle(self) -> Options:
+        """The same options for a function that travels as a pickle."""
+        return self.changed(portable=False)
+
+    @cached_property
     def code(self) -> tuple[Any, ...]:
         """The options that a function's code bundle depends on: tasks that differ in others share one."""
         # A module that PyMW has found has a subclass of str, and sends less than one that the user names.

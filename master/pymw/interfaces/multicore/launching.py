@@ -5,6 +5,7 @@ from __future__ import annotations
 import itertools
 import marshal
 import os
+import platform
 import socket
 import subprocess
 import sys
@@ -83,11 +84,14 @@ def start(
 
 
 def _setup(settings: ProcessOptions) -> dict[str, Any]:
+    with forks.delayed:  # the first call starts `uname`
+        system = platform.platform()
     setup: dict[str, Any] = {
         "path": _path(),
         "argv": ["".join((word,)) for word in sys.argv],
         "number": next(_numbers),
         "master": os.getpid(),
+        "system": system,
         "hands_on": settings.hands_on,
         "has_run": settings.has_run,
         "shown": logged.levels() if settings.shows_output else None,

@@ -16,7 +16,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from pymw_packager import worker_archive
-from pymw_worker import names, single_file
+from pymw_worker import names
 from pymw_worker.system import durable
 
 from pymw.programs.code_bundle import CodeBundle
@@ -81,12 +81,12 @@ class TaskFiles:
 
 def log_of(output: Path) -> Path:
     """Return the log file that the program leaves beside its output."""
-    return output.with_name(output.name + single_file.LOG_SUFFIX)
+    return output.with_name(output.name + names.LOG_SUFFIX)
 
 
 def read(output: Path) -> Ending:
     """Return how a task ended, from its program's output."""
-    mark = single_file.STREAM_MARK.encode()
+    mark = names.STREAM_MARK.encode()
     with contextlib.suppress(OSError), output.open("rb") as stream:
         first = stream.readline(100)
         if first.startswith(mark):  # the program wrote to its stdout, including its log

@@ -47,12 +47,14 @@ class Runner:
         streams: Streams,
         surroundings: Surroundings,
         live: TaskFeedback,
+        system: str,
     ) -> None:
         self._connection = connection
         self._state = state
         self._streams = streams
         self._surroundings = surroundings
         self._live = live
+        self._system = system
         self._scratch: str | None = None  # a folder for files that functions bring with them
         self._is_copy = False
         self._is_known = False
@@ -97,7 +99,7 @@ class Runner:
         """Tell the master the facts about this process, once."""
         if not self._is_known:
             self._is_known = True
-            self._send(FACTS, pickle.dumps(calls.facts()))
+            self._send(FACTS, pickle.dumps(calls.facts(self._system)))
 
     def run(self, message: bytearray) -> None:
         """Run a batch. Raises OSError if the master is gone."""

@@ -168,11 +168,14 @@ def ending_of(report: Report, facts: dict[str, str]) -> Ending:
     return end
 
 
-def facts() -> dict[str, str]:
-    """Return the facts about this process, by the names in docs/contributors/formats.md."""
+def facts(system: str = "") -> dict[str, str]:
+    """Return the facts about this process, by the names in docs/contributors/formats.md.
+
+    `system` is platform.platform(), if the master has found that out: it starts another process.
+    """
     return {
         "python": platform.python_version(),
-        "platform": platform.platform(),
+        "platform": system or platform.platform(),
         "host": platform.node(),
         "pid": str(os.getpid()),
     }

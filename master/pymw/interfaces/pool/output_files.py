@@ -11,7 +11,7 @@ import sys
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from pymw_worker import outputs, text
 from pymw_worker.errors import Unloadable
@@ -19,8 +19,10 @@ from pymw_worker.system import durable
 from pymw_worker.task_api import watched_functions
 from pymw_worker.task_process import program_end
 
-from pymw.future import Future
 from pymw.programs.own_modules.module_origin import is_own
+
+if TYPE_CHECKING:
+    from pymw.future import Future
 
 _TASK = "task"
 

@@ -55,6 +55,7 @@ def main(setup: dict[str, Any], initargs: tuple[Any, ...] = ()) -> None:
             stderr: The terminal's; None if this process already has that.
             life: A pipe that ends with the master, if stdin does not.
             master, number: The master's process id, and the number of this worker.
+            system: The master's platform.platform().
             key: multiprocessing's authkey, if the master has loaded that.
             tracker: The pipe to the master's resource tracker, if it uses shared memory.
             shown: The levels of the master's loggers; None if it does not show tasks' output at once.
@@ -91,7 +92,7 @@ def main(setup: dict[str, Any], initargs: tuple[Any, ...] = ()) -> None:
     heard.hear_process()
     connection = frames.WorkerEnd(to_master)
     streams = _streams(shared, connection, setup["shown"])
-    runner = batch.Runner(connection, shared, streams, Surroundings(), heard)
+    runner = batch.Runner(connection, shared, streams, Surroundings(), heard, setup["system"])
     if hasattr(os, "register_at_fork"):
         os.register_at_fork(after_in_child=runner.is_copied)
     _inherit_variables(setup)

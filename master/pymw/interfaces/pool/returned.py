@@ -35,6 +35,7 @@ from pymw_worker.pickling import (
 )
 from pymw_worker.task_process import program_state
 
+from pymw import results
 from pymw.programs.changes.immutable import ATOMS
 from pymw.programs.pickles import library_members, library_objects, tensor_views
 
@@ -116,6 +117,8 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
         """Return how to pickle an object, as in pickle.Pickler."""
         if obj is find_class or obj is read:
             return NotImplemented
+        if type(obj) is Pickled:
+            return obj.__reduce__()
         if type(obj) is _WithoutAttributes:
             return obj.reduction
         kind = _kinds.get(id(type(obj))) or _learn(obj)
@@ -272,8 +275,6 @@ class Pickled:
 
 def read(data: bytes, *copies: bytes) -> Any:
     """Return the value of a Pickled, in the master."""
-    from pymw import results  # noqa: PLC0415  workers only write the name
-
     return results.read_trusted(data, copies)
 
 

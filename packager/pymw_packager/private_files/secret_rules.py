@@ -39,28 +39,26 @@ _SOURCE = (".py", ".pyi")
 _PROSE = (".md", ".rst", ".html", ".tex")  # their passwords are examples
 _PRIVATE_KEY = re.compile(rb"-----BEGIN [A-Z ]*PRIVATE KEY( BLOCK)?-----\s*(\\n)?[\w+/]")
 _PUBLIC_PEM = re.compile(rb"-----BEGIN [A-Z0-9 ]*(CERTIFICATE|PUBLIC KEY|PARAMETERS|CRL)")
+# `re` compiles the patterns in lists on first use: every program imports this module, and few need them.
 # Each begins with a literal, which `re` finds many times faster than one of several alternatives.
 _TOKENS = [
-    re.compile(pattern)
-    for pattern in (
-        rb"gh[pousr]_[A-Za-z0-9]{36}",
-        rb"github_pat_\w{50}",
-        rb"glpat-[\w-]{20}",
-        rb"hf_[A-Za-z0-9]{34}\b",
-        rb"sk-(?:ant|proj|svcacct)-[\w-]{30}",
-        rb"sk-[A-Za-z0-9]{48}\b",
-        rb"xox[abprs]-\d[\w-]{20}",
-        rb"hooks\.slack\.com/services/T\w+/B\w+/\w{20}",
-        rb"pypi-AgE[\w-]{50}",
-        rb"AIza[\w-]{35}(?![\w+/-])",
-        # Letters alone may be a protein.
-        rb"AKIA(?=[A-Z]{0,15}[2-7])[A-Z2-7]{16}\b(?<!EXAMPLE)",
-        rb"eyJ[\w-]{10,500}\.eyJ[\w-]{10,2000}\.[\w-]{20}",
-    )
+    rb"gh[pousr]_[A-Za-z0-9]{36}",
+    rb"github_pat_\w{50}",
+    rb"glpat-[\w-]{20}",
+    rb"hf_[A-Za-z0-9]{34}\b",
+    rb"sk-(?:ant|proj|svcacct)-[\w-]{30}",
+    rb"sk-[A-Za-z0-9]{48}\b",
+    rb"xox[abprs]-\d[\w-]{20}",
+    rb"hooks\.slack\.com/services/T\w+/B\w+/\w{20}",
+    rb"pypi-AgE[\w-]{50}",
+    rb"AIza[\w-]{35}(?![\w+/-])",
+    # Letters alone may be a protein.
+    rb"AKIA(?=[A-Z]{0,15}[2-7])[A-Z2-7]{16}\b(?<!EXAMPLE)",
+    rb"eyJ[\w-]{10,500}\.eyJ[\w-]{10,2000}\.[\w-]{20}",
 ]
 _LOGINS = [
-    re.compile(rb"://[^\s/:@\"']{1,100}:([^\s/@\"']{3,200})@[\w\[]"),
-    re.compile(rb"machine\s+\S{1,200}\s+login\s+\S{1,100}\s+password\s+(\S{3,200})"),  # as in .netrc
+    rb"://[^\s/:@\"']{1,100}:([^\s/@\"']{3,200})@[\w\[]",
+    rb"machine\s+\S{1,200}\s+login\s+\S{1,100}\s+password\s+(\S{3,200})",  # as in .netrc
 ]
 _WORDS = (b"key", b"token", b"secret", b"pass", b"pwd", b"pat", b"auth")
 # `api_key: VALUE`, `"password": "VALUE"`, `export TOKEN=VALUE`, `token <- "VALUE"`, `<db_passwd>VALUE`,
@@ -92,7 +90,7 @@ _SURE_NAMES = {
 }
 _VALUE = r"""\\?["']?[ \t]*(?:[:=>]|<-)[ \t]*\\?["']?([^\s"'<,;&)\\]{20,500})"""
 _SURE_SETTINGS = [
-    re.compile(f"{word}(?:{'|'.join(f'(?<={start}{word})' for start in starts)}){_VALUE}".encode())
+    f"{word}(?:{'|'.join(f'(?<={start}{word})' for start in starts)}){_VALUE}".encode()
     for word, starts in _SURE_NAMES.items()
 ]
 _OF_ACCOUNT = re.compile(rb"(?i)url|host|user(?:name)?")
@@ -190,19 +188,20 @@ def _is_in_piece(name: str, piece: bytes, is_text: bool) -> bool:
         return True
     if not is_text:  # random bytes look like a token sooner or later
         return False
-    if any(token.search(piece) for token in _TOKENS):
+    if any(re.search(token, piece) for token in _TOKENS):
         return True
     return _may_have_settings(name) and _has_sure_setting(piece)
 
 
 def _has_sure_setting(text: bytes) -> bool:
     lower = text.lower()
-    values = (value for setting in _SURE_SETTINGS for value in setting.findall(lower))
+    values = (value for setting in _SURE_SETTINGS for value in re.findall(setting, lower))
     return any(_is_random(value) and not _PLACEHOLDER.search(value) for value in values)
 
 
 def _has_secret_setting(text: bytes, is_source: bool = False) -> bool:
-    if any(not _PLACEHOLDER.search(password) for login in _LOGINS for password in login.findall(text)):
+    passwords = (password for login in _LOGINS for password in re.findall(login, text))
+    if not all(map(_PLACEHOLDER.search, passwords)):
         return True
     lower = text.lower()
     if not any(word in lower for word in _WORDS):

@@ -419,7 +419,7 @@ class FunctionChecks(object):
         if self.folders:
             sys.meta_path.insert(0, _searches)
         checks = []
-        seeded = self.seeded if _process.has_time() else ()
+        seeded = self.seeded if self.seeded and _process.has_time() else ()
         for module_name in seeded:
             package = module_name.split(".")[0]
             if package in sys.modules or package in self.packages:  # otherwise the task has no use for it

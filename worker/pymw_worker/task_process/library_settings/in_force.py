@@ -116,7 +116,8 @@ class _Process(object):
 
     def enter(self, settings):
         """Write settings for a call: all for the first one, later those that a task has changed."""
-        self._change_to(settings)
+        if settings is not self.settings:
+            self._change_to(settings)
         if self._has_all:
             self._undo_changes(self._watches)
             return

@@ -21,7 +21,9 @@ from pymw.system import doubts
 # Arrays are stored ahead of their tasks until there are this many, or they have this many bytes.
 _AHEAD, _BYTES_AHEAD = 32, 1 << 29
 
-State = tuple[bytes | None, list[Stored]]  # the hash of a value's pickle, and the arrays that it leaves out
+# The hash of a value's pickle, and the arrays that it leaves out. The garbage collector would visit a list
+# for each call, but it forgets tuples that have no other containers.
+State = tuple[bytes | None, tuple[Stored, ...]]
 
 
 class WaitingArguments:
@@ -35,7 +37,7 @@ class WaitingArguments:
     def __init__(self, columns: Iterable[list[Any]], calls: int, store: Store | None) -> None:
         """Note the values of each argument; the last one of a column is that of all further calls."""
         # By the number of the last call with them.
-        self._due: dict[int, list[tuple[Any, int, Store | None, State]]] = {}
+        self._due: dict[int, tuple[tuple[Any, int, Store | None, State], ...]] = {}
         last: dict[int, tuple[Any, int, int]] = {}
         for position, column in enumerate(columns, 1):
             values = [] if are_atoms(column) else column[:calls]
@@ -48,7 +50,7 @@ class WaitingArguments:
         for value, position, due in last.values():
             if (state := _state(value, store))[0] is None:  # the map ends there
                 break
-            self._due.setdefault(due, []).append((value, position, store, state))
+            self._due[due] = (*self._due.get(due, ()), (value, position, store, state))
             ahead += state[1]
             if state[1] and (len(ahead) >= _AHEAD or sum(array.size for array in ahead) >= _BYTES_AHEAD):
                 store = None
@@ -72,8 +74,8 @@ def _state(value: Any, store: Store | None) -> State:
     else:
         pickler = pickle.Pickler(file, 5) if store is None else _WithoutArrays(file, store, stored)
     if (digest := file.of(value, pickler)) is None:  # the slower cloudpickle takes lambdas, too
-        return Hash().of(value), []
-    return digest, stored
+        return Hash().of(value), ()
+    return digest, tuple(stored)
 
 
 def _are_equal(one: Stored, other: Stored) -> bool:

@@ -170,7 +170,8 @@ class Reducer:
         if cls is _loaded_class("numpy.ma", "MaskedArray") and array.nbytes >= LEAST:
             # Reading fill_value stores its default, so a view is asked, and not the program's array.
             return _masked_array, (array.data, numpy.ma.getmask(array), array.view().fill_value)
-        if any(getattr(cls, name) is not getattr(numpy.ndarray, name) for name in _PICKLING_METHODS):
+        methods = () if cls is numpy.ndarray else _PICKLING_METHODS
+        if any(getattr(cls, name) is not getattr(numpy.ndarray, name) for name in methods):
             return None
         if _is_in_shared_file(array):
             return _reduce_memmap(array)

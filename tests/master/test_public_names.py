@@ -46,3 +46,13 @@ def test_a_worker_process_imports_nothing_that_only_a_master_needs() -> None:
     code = f"import sys, pymw.interfaces.pool.process; print(sorted(sys.modules.keys() & {heavy!r}))"
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
     assert done.stdout == "[]\n"
+
+
+def test_a_map_on_own_cores_imports_nothing_that_only_files_or_volunteers_need() -> None:
+    heavy = {"pymw.files.named_files", "pymw.files.publishing", "pymw_worker.supervisor.supervise"}
+    code = f"""import sys, pymw
+with pymw.PyMW_Master(1) as master:
+    assert list(master.map(abs, [-1])) == [1]
+print(sorted(sys.modules.keys() & {heavy!r}))"""
+    done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
+    assert done.stdout == "[]\n"

@@ -68,6 +68,7 @@ supervisor.postponing supervisor.tidying
 supervisor.environment supervisor.live supervisor.workspace
 posix.forking wrappers
 task_process
+reads
 gpu.probe
 supervisor.process task_process.confinement
 task_process.file_limit task_process.isolation

@@ -45,7 +45,7 @@ def test_bundles_that_are_used_again_have_the_files_of_new_ones(packages, tmp_pa
 
 
 def test_a_bundle_is_not_built_again_while_its_files_stay(packages, tmp_path, monkeypatch):
-    monkeypatch.setattr(data_files, "_may_change_unnoticed", lambda *_: False)  # as a moment later
+    monkeypatch.setattr(data_files.file_times, "may_change_unnoticed", lambda *_: False)  # as a moment later
     write(tmp_path, {"optics/glass.txt": "1"})
     work = UserFunctions().get(packages[0].trace, Options())
     work.pack((), {})

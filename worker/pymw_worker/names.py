@@ -94,8 +94,12 @@ PROCESSORS_VARIABLE = "PYTHON_CPU_COUNT"
 # ... and, only if it has the option shared_disk, the public key that has signed it; "" without a client.
 UNCONFINED_VARIABLE = "PYMW_UNCONFINED"
 
-# Environment variable of a resident worker: a run saves its values, so its tasks must sync their files.
+# Environment variable of a resident worker: a run saves its values, so its tasks must sync their files, and
+# report what they read. It has the program's folders, as PATH has its own.
 RUN_VARIABLE = "PYMW_HAS_RUN"
+
+# The module that notes what calls read. It is in sys.modules only if the process works for a run.
+READS = "pymw_worker.reads.watch"
 
 # Environment variable of the client and the worker: a join script's permission (supervisor/shared_disk.py).
 PERMISSION_VARIABLE = "PYMW_SHARED_DISK"

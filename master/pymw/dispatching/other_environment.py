@@ -36,6 +36,11 @@ _ROUTINE = re.compile(r"LANG(UAGE)?|LC_\w*|VIRTUAL_ENV|LD_LIBRARY_PATH|SHELL|\w*
 _REMEDY = "submit the jobs from the program's environment, and use one project for each environment"
 
 
+def is_of_surroundings(name: str) -> bool:
+    """Return whether a variable belongs to PyMW, the batch system, the computer or the terminal."""
+    return bool(_NOT_COMPARED.fullmatch(name))
+
+
 def describe(directory: Path) -> None:
     """Write the program's environment into the private directory of its checkpoints. Raises OSError."""
     salt = secrets.token_hex(16)

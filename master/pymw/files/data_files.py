@@ -59,12 +59,6 @@ LINKS = "__pycache__/pymw_links"
 # An empty data file: a process pool gives a task a separate folder only if its bundle has a file.
 FOLDER_MARK = "__pycache__/pymw_folder"
 
-
-# Nanoseconds between two times that a file system can tell apart. One that has only whole seconds may be FAT.
-_SECOND = 1_000_000_000
-_FINE_RESOLUTION = 50_000_000
-_COARSE_RESOLUTION = 2 * _SECOND
-
 # By the stamps of their files: a function gets a new bundle whenever one of its variables changes.
 _copies: WeakValueDictionary[object, Content] = WeakValueDictionary()
 
@@ -377,7 +371,7 @@ def stamp(path: AnyPath) -> object:
         status = os.stat(path)  # noqa: PTH116
     except (OSError, ValueError):
         return object()
-    if _may_change_unnoticed(status, now):
+    if file_times.may_change_unnoticed(status, now):
         return object()
     return path, status.st_ino, status.st_size, status.st_mtime_ns, status.st_ctime_ns
 
@@ -388,14 +382,6 @@ def _files_in(paths: Iterable[AnyPath]) -> Iterator[AnyPath]:
             yield from _walk(path)
         else:
             yield path
-
-
-def _may_change_unnoticed(status: os.stat_result, now: int) -> bool:
-    """Return whether a file was written so recently that another write would get the same time."""
-    has_whole_seconds = status.st_ctime_ns % _SECOND == 0
-    resolution = _COARSE_RESOLUTION if has_whole_seconds else _FINE_RESOLUTION
-    last_change = max(status.st_mtime_ns, status.st_ctime_ns)
-    return abs(now - last_change) < resolution
 
 
 def sha256(path: Path) -> str:

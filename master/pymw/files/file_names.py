@@ -45,6 +45,14 @@ def program_folders() -> dict[Path, str]:
     return {folder: name for folder, name in folders.items() if folder != folder.parent}
 
 
+def program_homes() -> list[str]:
+    """Return the paths of the `program_folders`; none if the current folder was removed."""
+    try:
+        return list(map(str, program_folders()))
+    except OSError:
+        return []
+
+
 def is_below_program(path: Path) -> bool:
     """Return whether a path is inside one of the `program_folders`, and is neither one nor above one."""
     absolute = Path(os.path.abspath(path))  # noqa: PTH100  links stay as they are

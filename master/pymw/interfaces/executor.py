@@ -18,12 +18,13 @@ from pymw_packager.temporary_folder import TemporaryFolder
 
 from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.errors import InterfaceError
+from pymw.files import file_names
 from pymw.future import Attempt
 from pymw.interfaces import cores
 from pymw.interfaces.base import Interface, Listener, Task
 from pymw.interfaces.own_processes import OwnProcesses
 from pymw.interfaces.pool import call as pool_call
-from pymw.interfaces.pool import here, output_files
+from pymw.interfaces.pool import here, output_files, reading
 from pymw.interfaces.pool.code import Missing
 from pymw.interfaces.pool.live import Files, TaskFeedback
 from pymw.tasks import checks, ending
@@ -88,6 +89,7 @@ class ExecutorInterface(Interface):
         self._stopped = threading.Event()
         self._numbered: dict[int, Attempt] = {}  # as the executor knows them, while it has them
         self._own_processes: OwnProcesses | None = None
+        self._watches_threads = False
         self._key = here.register(self._run_numbered)
 
     def open(self, listener: Listener) -> None:
@@ -172,6 +174,9 @@ class ExecutorInterface(Interface):
             self._calls.clear()
             self._held.clear()
             folder, self._folder = self._folder, None
+            if self._watches_threads:
+                self._watches_threads = False
+                reading.end()
         for future in futures:
             future.cancel()
         if self._own_processes is not None:
@@ -301,7 +306,7 @@ class ExecutorInterface(Interface):
             if attempt not in self._calls:  # it was cancelled, or this is closed
                 return None
             if self._own_processes is None:
-                self._own_processes = OwnProcesses(self.width, self.hash_seed)
+                self._own_processes = OwnProcesses(self.width, self.hash_seed, self.has_run)
             end = self._own_processes.start(task)
         return end.result()
 
@@ -312,7 +317,11 @@ class ExecutorInterface(Interface):
             return None
         assert task.work is not None
         live = self._lives[attempt] = TaskFeedback()
-        return pool_call.run_in_thread(task.work.function, *call, live)
+        with self._lock:
+            if self.has_run and not (self._watches_threads or self._closed):
+                self._watches_threads = True
+                reading.begin(file_names.program_homes(), is_program=True)
+        return pool_call.run_in_thread(task.work.function, *call, live, self.has_run)
 
     def _done(self, attempt: Attempt, future: EngineFuture) -> None:
         """Report an attempt that the executor has finished. Called in any thread."""

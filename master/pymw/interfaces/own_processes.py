@@ -22,10 +22,11 @@ class OwnProcesses:
         interface: That interface.
     """
 
-    def __init__(self, width: int, hash_seed: str | None) -> None:
+    def __init__(self, width: int, hash_seed: str | None, has_run: bool) -> None:
         self._endings: dict[Task, concurrent.futures.Future[Ending | None]] = {}
         self.interface = MulticoreInterface(width)
         self.interface.hash_seed = hash_seed
+        self.interface.has_run = has_run
         self.interface.open(self)
 
     def start(self, task: Task) -> concurrent.futures.Future[Ending | None]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import os
 import subprocess
 import threading
 from collections.abc import Callable
@@ -15,6 +16,7 @@ from pymw_worker.supervisor import process, workspace
 from pymw_worker.task_api import progress_file, reports
 
 from pymw.boinc.protocol import task_messages
+from pymw.files import file_names
 from pymw.system import forks
 
 _END_TIMEOUT = 5.0  # seconds for it to end its task and itself
@@ -33,7 +35,8 @@ class ResidentWorker:
     def __init__(
         self, python: str, archive: Path, folder: Path, answered: Answered, has_run: bool = False
     ) -> None:
-        """Start it. With `has_run`, its tasks sync what they write outside of the slot. Raises OSError."""
+        """Start it. With `has_run`, tasks sync and report their files outside the slot. Raises OSError."""
+        of_run = {names.RUN_VARIABLE: os.pathsep.join([*file_names.program_homes(), "."])} if has_run else {}
         self.folder = folder
         self._answered = answered
         self._ending = False
@@ -49,7 +52,7 @@ class ResidentWorker:
                 stdout=subprocess.PIPE,
                 stderr=stderr,
                 cwd=folder,
-                env={**process_environment.copy(), names.RUN_VARIABLE: "1"} if has_run else None,
+                env=process_environment.copy() | of_run if has_run else None,
                 start_new_session=True,
             )
         self._thread = threading.Thread(target=self._read, name=f"pymw {folder.name}", daemon=True)

@@ -68,8 +68,13 @@ class CallRecord:
     is_provisional: bool = False
 
 
-def ending_of(record: CallRecord, known: dict[str, str]) -> Ending:
-    """Return how a call has ended, given the facts that the project or the program knows of its computer."""
+def ending_of(record: CallRecord, known: dict[str, str], position: int | None = None) -> Ending:
+    """Return how a call has ended.
+
+    Args:
+        known: The facts that the project or the program knows of its computer.
+        position: The call's, if it is one of a group.
+    """
     end = Ending(record.status, record.data, record.type, record.message)
     end.value = record.value
     end.is_local = record.is_local
@@ -79,5 +84,7 @@ def ending_of(record: CallRecord, known: dict[str, str]) -> Ending:
     logged, end.stdout, end.stderr, end.findings, end.records, end.calls = record.log
     if end.findings is not None and end.findings.modules:
         known = {**known, log_facts.MODULES: end.findings.modules}
+    if end.findings is not None and (reads := end.findings.reads.of_call(position)):
+        known = {**known, log_facts.READS: reads}
     end.facts = log_facts.joined(logged, known) if logged else known
     return end

@@ -19,11 +19,13 @@ from pymw.files.file_names import path_of
 from pymw.runs import run_folder, store
 from pymw.runs.run_folder import error_context
 from pymw.runs.store import Store, sqlite_text
+from pymw.runs.surroundings import Surroundings
 from pymw.tasks import log_facts
 from pymw.tasks.ending import Ending
 from pymw.tasks.options import Options
 
 _NO_OPTIONS = Options()
+_NOWHERE = Surroundings()
 _EXAMPLE = 2000  # characters of a message in an example
 
 
@@ -104,6 +106,8 @@ class TaskRecord:
         handle: The text by which the interface finds the task again; "" if there is none.
         handed: Whether an earlier program gave the task to an interface and did not learn how it ended.
         has_value: Whether the run has a value of it that cannot be used now, but must not be lost.
+        surroundings: The program's folder and variables when it was submitted.
+        missing_input: A file that its saved value has read, and that is missing now; "" for none.
     """
 
     __slots__ = (
@@ -117,10 +121,12 @@ class TaskRecord:
         "is_promised",
         "is_repeated",
         "key",
+        "missing_input",
         "number",
         "overtakes",
         "priority",
         "submitted",
+        "surroundings",
     )
 
     def __init__(self, key: bytes, submitted: float, function: int, arguments: bytes) -> None:
@@ -132,7 +138,8 @@ class TaskRecord:
         self.function = function
         self.number = 0
         self.arguments: bytes | None = arguments
-        self.handle = ""
+        self.handle = self.missing_input = ""
+        self.surroundings = _NOWHERE
         self.handed = self.has_value = self.is_collected = False
 
 

@@ -4,8 +4,9 @@ A task is identified by its function, its arguments, and the number of equal cal
 before it: so a restarted program finds each of its tasks, and ten equal calls are ten tasks.
 
 At the next start, a task returns its saved value. It runs again if it has failed, if that value cannot be
-loaded any more, or if its output files are missing. If a project still has an unfinished task, the program
-waits for that job instead. Unfinished tasks that the program no longer submits are removed from the run.
+loaded any more, if its output files are missing, or if its inputs have changed (inputs.py). If a project
+still has an unfinished task, the program waits for that job instead. Unfinished tasks that the program no
+longer submits are removed from the run.
 
 With a project, only a job's own end is saved as a task's end. A task that fails for a reason on this computer
 raises its error, but stays handed over in the run: so its job and its result stay in the project.
@@ -57,6 +58,7 @@ from pymw.runs import (
 from pymw.runs.checkpoints import StoredCheckpoints
 from pymw.runs.collected import Collected
 from pymw.runs.function_keys import FunctionKeys
+from pymw.runs.inputs import Inputs
 from pymw.runs.left_calls import LeftCalls
 from pymw.runs.leftovers import StoredLeftovers
 from pymw.runs.record import TaskRecord
@@ -133,6 +135,7 @@ class RunDispatcher(Dispatcher):
             files = OutputFiles(self._store.folder / "files", lambda task: task.record.number)
             checkpoints = StoredCheckpoints(self._store)
             self._collected = Collected(self._store)
+            self._inputs = Inputs(self._store, self._recorder)
             self._whole_storages = earlier_keys.WholeStorages(self._store)
             super().__init__(interface, match, files)
             self.checkpoints = checkpoints
@@ -206,6 +209,7 @@ class RunDispatcher(Dispatcher):
         identity, is_repeated = self._calls.identify(call_key)
         task.key = _task_key(call_key, identity.ordinal)
         task.record = TaskRecord(task.key, task.submitted, function, call)
+        self._inputs.note_submission(task.record, bundle)
         if self._adopts:  # only marks need it
             task.record.identity, task.record.is_repeated = identity, is_repeated
             task.record.priority = task.options.priority
@@ -407,6 +411,7 @@ class RunDispatcher(Dispatcher):
         elif error is not None and not self._interface.distrusts_values:
             error = _with_origin(error, self._store.shown_folder)
         end.is_saved = True
+        self._inputs.accept(task, end)
         if not raises:
             unwarned = reasons if stored.state == store.FAILED else []
             self._saved_doubts.repeat(task, end, [reason.message for reason in unwarned])
@@ -433,7 +438,14 @@ class RunDispatcher(Dispatcher):
         if edited := unkeyed.edited_module(end, task.bundle):
             self._warnings.warn(f"computing {task.work.name} again, because the module {edited} has changed")
             return False
-        return True
+        return self._has_same_inputs(task, end)
+
+    def _has_same_inputs(self, task: Task, end: Ending) -> bool:
+        """Return whether what an earlier program's call has read is unchanged."""
+        if change := self._inputs.change_of(task, end):
+            message = f"computing {task.work.name} again, because {change} has changed"
+            self._warnings.warn(terminal.visible(message), topic=(log_facts.INPUTS, task.work.name))
+        return change is None
 
     def close(self) -> None:
         """Accept no more tasks, stop the running ones, close the interface, and release the run."""
@@ -443,6 +455,8 @@ class RunDispatcher(Dispatcher):
             with suppress(RunError):
                 self._recorder.flush()
                 self._collected.remove_taken()
+        with suppress(RunError):
+            self._inputs.remove_unused()
         self._recorder.close()
 
     def forget(self) -> None:
@@ -614,6 +628,7 @@ class RunDispatcher(Dispatcher):
         adopted = self._adopt(earlier) if earlier else set()
         fresh = [task for task in tasks if task not in adopted and not task.cancelled()]
         if fresh:
+            self._inputs.note_hand_over(fresh)
             self._recorder.hand_over([(task.record, 1) for task in fresh])
             self._promise.note_hand_over()
         return fresh
@@ -668,6 +683,21 @@ class RunDispatcher(Dispatcher):
                 del self._cancelled_earlier[: len(tasks)]
                 self._idle.notify_all()
 
+    def _read_end(self, task: Task, end: Ending, now: float) -> tuple[Any, BaseException | None, Ending]:
+        """Also compare the inputs of a call that an earlier program has left on a shared disk."""
+        value, error, end = super()._read_end(task, end, now)
+        if task.options.shared_disk and error is None:
+            with suppress(RunError):  # the recorder reports it
+                if self._inputs.take_arrival(task, end):
+                    self._check_arrival(task, end)
+        return value, error, end
+
+    def _check_arrival(self, task: Task, end: Ending) -> None:
+        if self._has_same_inputs(task, end):
+            self._inputs.accept(task, end)
+        else:
+            end.is_repaired = True  # it gets another attempt, which is not a retry
+
     def _try_again(self, task: Task, end: Ending, error: BaseException | None) -> bool:
         """Compute nothing again whose job or result the project may still have."""
         # The job of an earlier program has not failed if this one could not ask for it.
@@ -687,6 +717,7 @@ class RunDispatcher(Dispatcher):
             if has_value and self._has_nested_pickles(task):
                 end.data = None  # its value is pickled again, in a form that pymw.load_run accepts
             record.note_files(end, self._store.folder)
+            self._inputs.save(task, end)
             if has_value:
                 self._note_changed_input(task, end)
             self._saved_doubts.save(task, end)

@@ -16,6 +16,7 @@ Users may read the database with other tools, so its tables are a format:
     jobs       the terms that a project's job was made with, by the name in its tasks' handles
     collected  the findings (JSON) and reports of a job whose results wait for a program (collected.py)
     checkpoints  the identifier of an unfinished call with the option shared_disk, by its task's key
+    inputs     texts by name about what calls have read (docs/contributors/formats.md)
     settings   texts by name, such as the workers' hash seed, how the interface was made, and descriptions.py
 """
 
@@ -26,7 +27,7 @@ import os
 import sqlite3
 import threading
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Container, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from enum import Enum
 from pathlib import Path
@@ -39,7 +40,7 @@ from pymw.runs.run_folder import error_context
 from pymw.system import current_folder
 from pymw.system.claims import ClaimedConnection
 from pymw.system.files import sqlite_address, sync_fully, transaction
-from pymw.tasks import call_handles
+from pymw.tasks import call_handles, log_facts
 from pymw.tasks.ending import Ending
 
 WAITING, HANDED, FINISHED, FAILED = range(4)
@@ -81,6 +82,9 @@ _HAS_VALUE = "(finished IS NOT NULL AND (SELECT kind FROM endings WHERE task = n
 _RELEASED = f"CASE WHEN {_HAS_VALUE} THEN {FINISHED} ELSE {WAITING} END"
 _NO_HANDLE = "IFNULL(handle, '') = ''"
 _UNFINISHED_JOBS = f"SELECT {call_handles.JOB_IN_SQL} FROM tasks WHERE state = {HANDED} AND handle > ''"
+# The tasks whose results have yet to reach a program.
+_AWAITED = f"""SELECT number FROM tasks LEFT JOIN endings ON task = number
+    WHERE state = {HANDED} OR INSTR(log, '"{log_facts.COLLECTED}": ')"""
 
 _SETTINGS = "CREATE {}TABLE IF NOT EXISTS settings (name TEXT PRIMARY KEY, value TEXT NOT NULL)"
 # The last program that called each function. Each version of a function in the program's text is a row.
@@ -116,6 +120,7 @@ class Change(Enum):
     USE = "INSERT OR REPLACE INTO uses (function, program) VALUES (?, ?)"
     SOURCE = "INSERT OR IGNORE INTO sources (source, function, python) VALUES (?, ?, ?)"  # by lasting key
     SETTING = "INSERT OR REPLACE INTO settings (name, value) VALUES (?, ?)"
+    INPUT = "INSERT OR REPLACE INTO inputs (name, text) VALUES (?, ?)"
     NEW = """INSERT INTO tasks (number, key, function, state, attempts, submitted, arguments)
         VALUES (?, ?, ?, ?, ?, ?, ?)"""
     AGAIN = f"UPDATE tasks SET state = {WAITING} WHERE number = ? AND state = {FAILED}"
@@ -143,6 +148,7 @@ class Store:
         program: The number of this program among those that have used the run.
         functions: Ids of the functions by key.
         hash_seed: PYTHONHASHSEED of its workers, from the first program of the run.
+        interrupted: By function, when the last call was submitted that the previous program left half done.
     """
 
     def __init__(self, folder: Path, adopts: bool = False, is_program: bool = True) -> None:
@@ -158,6 +164,7 @@ class Store:
             self.folder = folder.absolute()  # the program may change its directory
         self._reading, self._writing = threading.Lock(), threading.Lock()
         self._lock = run_folder.Lock(folder)
+        self.interrupted: dict[int, float] = {}
         self._connections: list[sqlite3.Connection] = []
         try:
             with error_context(folder, "written"):
@@ -219,6 +226,7 @@ class Store:
         write("CREATE TABLE IF NOT EXISTS sources (source BLOB PRIMARY KEY, function INTEGER, python TEXT)")
         write("CREATE TABLE IF NOT EXISTS jobs (name TEXT PRIMARY KEY, terms TEXT NOT NULL)")
         write("CREATE TABLE IF NOT EXISTS checkpoints (key BLOB PRIMARY KEY, identifier TEXT NOT NULL)")
+        write("CREATE TABLE IF NOT EXISTS inputs (name TEXT PRIMARY KEY, text TEXT NOT NULL)")
         write("CREATE TABLE IF NOT EXISTS collected (job TEXT PRIMARY KEY, findings TEXT, reports BLOB)")
         if not write("SELECT 1 FROM pragma_table_info('endings') WHERE name = 'origin'").fetchone():
             write("ALTER TABLE endings ADD COLUMN origin TEXT")
@@ -248,8 +256,13 @@ class Store:
         ).fetchall()
         if begun:
             self.set("abandoned", json.dumps([*json.loads(self.setting("abandoned") or "[]"), *begun]))
+            query = (
+                f"SELECT function, MAX(submitted) FROM tasks WHERE {gone} AND attempts > 0 GROUP BY function"
+            )
+            self.interrupted = dict(write(query).fetchall())
         write(f"DELETE FROM tasks WHERE {gone}")
         write(f"DELETE FROM jobs WHERE name NOT IN ({_UNFINISHED_JOBS})")
+        write(f"DELETE FROM inputs WHERE name LIKE 'task %' AND SUBSTR(name, 6) + 0 NOT IN ({_AWAITED})")
         write("DELETE FROM settings WHERE name = ?", (NEEDS_PROGRAM,))
         write("COMMIT")
 
@@ -286,6 +299,18 @@ class Store:
         """Save a text under a name. Raises RunError."""
         with error_context(self.folder, "written"), self._writing:
             self._writer.execute("INSERT OR REPLACE INTO settings VALUES (?, ?)", (name, value))
+
+    def input_text(self, name: str) -> str:
+        """Return a text of the table `inputs`; "" if there is none. Raises RunError."""
+        rows = self._rows("SELECT text FROM inputs WHERE name = ?", name)
+        return str(rows[0][0]) if rows else ""
+
+    def keep_blocks(self, names: Container[str]) -> None:
+        """Remove all other blocks from the table `inputs`. Raises RunError."""
+        blocks = self._rows("SELECT name FROM inputs WHERE name LIKE 'block %'")
+        unused = [row for row in blocks if row[0] not in names]
+        with error_context(self.folder, "written"), self._writing, transaction(self._writer):
+            self._writer.executemany("DELETE FROM inputs WHERE name = ?", unused)
 
     def add_to_fact(self, number: int, fact: str, line: str) -> None:
         """Add a line to a fact of a task's saved ending. Raises RunError."""

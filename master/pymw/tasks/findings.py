@@ -12,13 +12,22 @@ from collections.abc import Iterable
 from contextlib import suppress
 
 from pymw_worker.files import evidence, file_watch
+from pymw_worker.formats import input_list
 from pymw_worker.task_api.call_findings import IN_CALLS
 from pymw_worker.task_process import call_checks, findings
 
 from pymw.tasks.call_ranges import CallRanges
+from pymw.tasks.job_reads import JobReads
 from pymw.tasks.reasons import Reason
 
-_BEGINNINGS = (IN_CALLS, call_checks.REPORT, file_watch.LINE, file_watch.MISSED, file_watch.MISMATCH.rstrip())
+_BEGINNINGS = (
+    IN_CALLS,
+    call_checks.REPORT,
+    file_watch.LINE,
+    file_watch.MISSED,
+    file_watch.MISMATCH.rstrip(),
+    input_list.LINE,
+)
 _LINE = re.compile(rf"(?:{'|'.join(map(re.escape, _BEGINNINGS))}).*\n?")
 _KINDS_OF_PROVEN = "|".join((*call_checks.PROVEN, *findings.PROVEN))
 _PROVEN = re.compile(rf"{re.escape(call_checks.REPORT)}({_KINDS_OF_PROVEN}) (.*?)\r?\n")
@@ -42,6 +51,7 @@ class Findings:
 
     Attributes:
         lines: All of them, in their order.
+        reads: Those about the inputs of its calls.
         modules: Those that the calls may have imported by name, as in the fact of that name.
         ranges: Those that hold only for some calls.
         proven: The finding and the name of the others that fail a call. Each call that ends from now on gets
@@ -61,6 +71,7 @@ class Findings:
         self.proven: list[tuple[str, str]] = []
         self.of_files: list[Reason] = []
         self.incidental: frozenset[str] = frozenset()
+        self.reads = JobReads()
         self._untaken = deque[str]()
         self.add(lines)
 
@@ -70,7 +81,8 @@ class Findings:
             return
         added = {line: None for line in lines if line not in self.lines}
         self.lines.update(added)
-        new = list(filter(None, map(self.ranges.add, added)))
+        others = [line for line in added if not self.reads.take(line)]
+        new = list(filter(None, map(self.ranges.add, others)))
         self.left_by_calls.update(match[1] for match in map(_LEFT_BY_CALL.match, added) if match)
         self.proven = [*self.proven, *proven_in("".join(new))][:_MOST_PROVEN]
         if incidental := [line for line in new if line.startswith(_INCIDENTAL)]:

@@ -22,11 +22,13 @@ DRAWS = "draws"  # the variables through which it was the first to draw from a g
 OUTPUT_FILES = "output-files"
 OUTPUT_FOLDER = "output-folder"
 CHANGED_INPUT = "changed_input"  # a file that has changed while the task waited or ran
+READS = "reads"  # the blocks that its process has reported, until the run has turned them into INPUTS
+INPUTS = "inputs"  # the files, listings and variables that its value depends on (runs/inputs.py)
 COLLECTED = "collected"  # the job of a result that `pymw collect` has saved, and no program has checked
 
 _OF_PROJECT = {HOST, PLATFORM, JOIN_SCRIPT, PROCESSORS, FPOPS, QUORUM}
 _OF_RUN = {MODULES, DOUBTS, WRONG, DRAWS, OUTPUT_FILES, OUTPUT_FOLDER, CHANGED_INPUT, COLLECTED}
-_RESERVED = _OF_PROJECT | _OF_RUN | {WRONG_CALLS, FINDINGS}
+_RESERVED = _OF_PROJECT | _OF_RUN | {WRONG_CALLS, FINDINGS, READS, INPUTS}
 
 
 def of_computer(host: int | str, platform: str, is_scripts: bool) -> dict[str, str]:

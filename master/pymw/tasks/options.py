@@ -506,11 +506,12 @@ class Options:
         """Where PyMW's worker runs a submitted task that has the option shared_disk; None for other tasks."""
         return self.shared_disk if isinstance(self.shared_disk, Place) else None
 
-    def wish(self, calls: Sequence[str], data: Sequence[str] = ()) -> Wish | None:
+    def wish(self, calls: Sequence[str], data: Sequence[str] = (), has_run: bool = False) -> Wish | None:
         """Return that place for an arguments file, with the calls' identifiers and the data files' names."""
         if self.place is None:
             return None
-        return Wish(**self.place._asdict(), calls=calls, data=data, is_in_place=not self.needs_own_folder)
+        is_in_place = not self.needs_own_folder
+        return Wish(**self.place._asdict(), calls=calls, data=data, is_in_place=is_in_place, has_run=has_run)
 
     @property
     def needs_own_folder(self) -> bool:

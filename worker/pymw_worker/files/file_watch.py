@@ -66,10 +66,10 @@ _REDIRECTING = (
     "pymw_worker.files.placed_files",
 )
 _OF_WORKER = ("pymw_worker.files.parcels", "pymw_worker.outputs", "pymw_worker.task_process.held_outputs")
-_GLOBBING = ("glob", "rglob", "_select_from")  # functions of pathlib
-_RESOLVING = ("resolve", "realpath")  # they test each part of a path, and tell their caller nothing
-_MAKING_FOLDERS = ("makedirs", "mkdir")
-_TESTING = ("exists", "isfile", "isdir", "is_file", "is_dir")  # they call os.stat, but don't tell the size
+GLOBBING = ("glob", "rglob", "_select_from")  # functions of pathlib
+RESOLVING = ("resolve", "realpath")  # they test each part of a path, and tell their caller nothing
+MAKING_FOLDERS = ("makedirs", "mkdir")
+TESTING = ("exists", "isfile", "isdir", "is_file", "is_dir")  # they call os.stat, but don't tell the size
 _NOT_DATA = re.compile(r"\.pyc?\Z|(\A|/)(__pycache__|site-packages|dist-packages)(/|\Z)|\.(dist|egg)-info")
 _OF_KERNEL = ("/dev", "/proc", "/sys")
 OF_SYSTEM = _OF_KERNEL + (
@@ -206,7 +206,7 @@ class Watch(object):
             mode: The mode or the flags, if it has any.
             error: The number of its error; None if it has succeeded.
         """
-        use, name = _USES.get(function) or _use_of_open(function, mode), self._name(path)
+        use, name = _USES.get(function) or use_of_open(function, mode), self._name(path)
         if use is None or name is None or (error is not None and error not in _NOT_FOUND):
             return
         if _is_from_worker():
@@ -258,7 +258,7 @@ class Watch(object):
         if not self.evidence.has_begun or self.is_ending or _NOT_DATA.search(name):
             return False
         is_of_program = not (name.startswith("~/") or is_absolute(name)) or below(name, self._homes)
-        if (below(name, OF_SYSTEM) and not is_of_program) or _is_from_import() or _is_from(_MAKING_FOLDERS):
+        if (below(name, OF_SYSTEM) and not is_of_program) or _is_from_import() or _is_from(MAKING_FOLDERS):
             return False
         if not self._is_from_program():
             return bool(is_of_program) and not evidence.is_cache(below(name, self._homes) or name)
@@ -273,7 +273,7 @@ class Watch(object):
             name, kinds = below(name, self._homes), [withheld.GUESSES]
             if name is None or (use != _LIST and _exists(self._lstat, self._place(name))):
                 return
-        if name in self._removed or _is_from(_MAKING_FOLDERS):
+        if name in self._removed or _is_from(MAKING_FOLDERS):
             return
         if use == _LIST and (_asker()[0] == "pkgutil" or (self._has_searched and _is_from_glob())):
             return  # pkgutil wants only modules, and `glob` has checked the pattern
@@ -299,7 +299,7 @@ class Watch(object):
         """Return whether a question or a listing is a library's routine, and says nothing about the task."""
         if use == _LIST:  # libraries list the task's folder by its absolute path, because it is in sys.path
             return name == "." and is_absolute(path) and not self._is_from_program()
-        if _is_from(_RESOLVING):
+        if _is_from(RESOLVING):
             return True
         # Libraries search PATH and walk folders with these.
         return function in ("lstat", "access") and not self._is_from_program()
@@ -307,7 +307,7 @@ class Watch(object):
     def _shows_contents(self, use, function, mode):
         """Return whether the present call lets the task learn more of a file than that it exists."""
         if function == "stat":
-            return self._is_from_program() and not _is_from(_TESTING)
+            return self._is_from_program() and not _is_from(TESTING)
         if use == APPENDED:
             return (mode & os.O_RDWR) == os.O_RDWR if isinstance(mode, int) else "+" in str(mode)
         return use in (_READ, UPDATED)
@@ -610,7 +610,7 @@ def _lines(entries):
     return lines
 
 
-def _use_of_open(function, mode):
+def use_of_open(function, mode):
     """Return what a function does to a file, given its mode or flags; None if it opens none."""
     if function == "connect":  # of sqlite3
         return UPDATED
@@ -675,7 +675,7 @@ def _is_from_glob():
     for module, function in _callers():
         if module.split(".")[0] not in _HELPERS:
             return False
-        if module == "glob" or function in _GLOBBING:
+        if module == "glob" or function in GLOBBING:
             return True
     return False
 

@@ -10,6 +10,9 @@ import sys
 from pymw_worker.errors import FormatError
 
 _SECOND = 1000 * 1000 * 1000  # nanoseconds
+# The time between two that a file system can tell apart. One that has only whole seconds may be FAT.
+_FINE_RESOLUTION = _SECOND // 20
+_COARSE_RESOLUTION = 2 * _SECOND
 _TIME = re.compile("(-?[0-9]{1,12})(?:\\.([0-9]{9}))?\\Z")
 
 
@@ -17,6 +20,14 @@ def of(status):
     """Return the text for a result of os.stat."""
     nanoseconds = getattr(status, "st_mtime_ns", None) or int(status.st_mtime * _SECOND)
     return "%d.%09d" % divmod(nanoseconds, _SECOND)
+
+
+def may_change_unnoticed(status, now):
+    """Return whether a file was written so recently that another write would get the same time."""
+    has_whole_seconds = status.st_ctime_ns % _SECOND == 0
+    resolution = _COARSE_RESOLUTION if has_whole_seconds else _FINE_RESOLUTION
+    last_change = max(status.st_mtime_ns, status.st_ctime_ns)
+    return abs(now - last_change) < resolution
 
 
 def seconds(time):

@@ -18,9 +18,12 @@ class Wish(object):
         calls: the identifier of each of the job's calls.
         data: the names of the job's data files.
         is_in_place: whether the task runs in `directory`, and not in a folder with its own files.
+        has_run: whether a run saves the values, so that calls must report what they read.
     """
 
-    def __init__(self, python, version, path, directory, checkpoints, calls, data, is_in_place):
+    def __init__(
+        self, python, version, path, directory, checkpoints, calls, data, is_in_place, has_run=False
+    ):
         self.python = python
         self.version = version
         self.path = path
@@ -29,6 +32,7 @@ class Wish(object):
         self.calls = calls
         self.data = data
         self.is_in_place = is_in_place
+        self.has_run = has_run
 
 
 def write(wish):

@@ -119,6 +119,8 @@ class SharedTask(object):
         else:
             variables = self._of_batch_job(usual)
         variables[names.UNCONFINED_VARIABLE] = self._permission.key if self._permission else ""
+        if wish.has_run:
+            variables[names.RUN_VARIABLE] = os.pathsep.join([wish.directory] + wish.path[:1])
         variables[_PLACE] = repr([wish.python, wish.version, wish.path, wish.directory, wish.is_in_place])
         return variables
 

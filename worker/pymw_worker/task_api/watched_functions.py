@@ -1,4 +1,4 @@
-"""Tells listeners when Python opens or names a file. It needs Python 3.
+"""Tells listeners when Python opens, names or looks for a file. It needs Python 3.
 
 The functions are replaced, and only while they have a listener. An audit hook would also see io.FileIO, but
 it cannot be removed, and makes id() four times slower, which slows down calls that write nothing.
@@ -8,6 +8,7 @@ import functools
 import io  # novm
 import os
 import sys
+import types
 
 
 class Watched(object):
@@ -21,20 +22,26 @@ class Watched(object):
         self._function = getattr(function, "original", function)  # files/ may have replaced it for a task
         self._places = places
         self._listeners = {}
+        self._observers = {}
         self._diversions = {}
         functools.update_wrapper(self, self._function)
 
     def __call__(self, *args, **kwargs):
         function = self._function
-        for diversion in list(self._diversions.values()):
-            function = functools.partial(diversion, function)
+        if self._diversions:
+            for diversion in list(self._diversions.values()):
+                function = functools.partial(diversion, function)
         try:
             result = function(*args, **kwargs)
         except Exception:
+            for observer in list(self._observers):
+                observer(sys._getframe().f_back, getattr(sys.exc_info()[1], "errno", None) or 0, args, kwargs)
             sys.exc_info()[1].__traceback__ = sys.exc_info()[2].tb_next  # hides this frame since Python 3.11
             raise
         for listener in list(self._listeners):
             listener(*args, **kwargs)
+        for observer in list(self._observers):
+            observer(sys._getframe().f_back, None, args, kwargs)
         return result
 
     def __reduce__(self):
@@ -51,6 +58,11 @@ class Watched(object):
         self._listeners[listener] = None
         self._install()
 
+    def observe(self, observer):
+        """Call a function after each call, with the caller's frame, the errno or None, args and kwargs."""
+        self._observers[observer] = None
+        self._install()
+
     def divert(self, key, diversion):
         """Call a function in the place of Python's, with that one before the arguments."""
         self._diversions[key] = diversion
@@ -62,16 +74,26 @@ class Watched(object):
         return self._function
 
     def forget(self, listener):
-        """Undo `listen`, or `divert` with this key."""
+        """Undo `listen` or `observe`, or `divert` with this key."""
         self._listeners.pop(listener, None)
+        self._observers.pop(listener, None)
         self._diversions.pop(listener, None)
         self._install()
 
     def _install(self):
+        is_needed = self._listeners or self._observers or self._diversions
         for place in self._places:
             holder, name = _resolve(place)
             if self == getattr(holder, name, None):  # other code's replacement stays
-                setattr(holder, name, self if self._listeners or self._diversions else self._function)
+                setattr(holder, name, self if is_needed else self._function)
+
+
+class _WatchedMethod(Watched):
+    def __get__(self, instance, kind=None):
+        return self if instance is None else types.MethodType(self, instance)
+
+    def __reduce__(self):
+        return self.__qualname__  # novm
 
 
 def _resolve(place):
@@ -83,14 +105,27 @@ def _resolve(place):
     return holder, parts[-1]
 
 
-def _of_os(name):
+def _of_os(name, *more_places):
     # Before Python 3.11, pathlib has its own references.
     function = getattr(os, name, None)  # not every system has links
-    watched = Watched(function, ["os." + name, "pathlib._normal_accessor." + name])
+    watched = Watched(function, ["os." + name, "pathlib._normal_accessor." + name] + list(more_places))
     watched.__module__ = "os"  # where pickle finds it; the original stays in the module os.name
     return watched
 
 
+def of_module(place):
+    """Return the Watched for the dotted name of a function or method; None until its module is imported."""
+    if place not in _by_place:
+        holder, name = _resolve(place)
+        if not hasattr(holder, name):
+            return None
+        kind = _WatchedMethod if isinstance(holder, type) else Watched
+        watched = _by_place[place] = kind(getattr(holder, name), [place])
+        watched.__module__ = place.partition(".")[0]
+    return _by_place[place]
+
+
+_by_place = {}
 _PLACES_OF_OPEN = "builtins.open io.open _io.open bz2._builtin_open tarfile.bltn_open"
 OPEN = Watched(io.open, _PLACES_OF_OPEN.split() + ["pathlib._normal_accessor.open"])
 OS_OPEN = _of_os("open")
@@ -98,3 +133,8 @@ RENAME = _of_os("rename")
 REPLACE = _of_os("replace")
 LINK = _of_os("link")
 SYMLINK = _of_os("symlink")
+STAT = _of_os("stat")
+ACCESS = _of_os("access")
+# After `from os import listdir`, a function's pickle has posix.listdir.
+LISTDIR = _of_os("listdir", os.name + ".listdir")
+SCANDIR = _of_os("scandir", os.name + ".scandir")

@@ -17,9 +17,9 @@ import sys
 
 # Taken now, because a task may replace them, and files/ watches their calls.
 from os import fstat, listdir, lstat, write
-from os import open as open_descriptor
 
 from pymw_worker import names
+from pymw_worker.system import write_count
 from pymw_worker.task_api import series
 from pymw_worker.task_process import leaving
 
@@ -40,7 +40,6 @@ _WITHOUT_EFFECT = ("anon_inode:[event", "/dev/null")  # eventfd and epoll only w
 _CLIENTS = ("libpq", "libmysql", "libmariadb", "libodbc", "libclntsh", "libsybdb", "_psycopg.", "_mysql.")
 _CALLERS_OF_C = ("ctypes", "cffi", "_cffi_backend")
 _STREAMS = (1, 2, "<stdout>", "<stderr>")  # the names of their files
-_COUNT_OF_WRITES = "syscw:".encode("ascii")
 
 _own_files = set()  # the device and inode of those that belong to PyMW
 
@@ -50,13 +49,11 @@ class _Process(object):
 
     Attributes:
         is_in_doubt: Whether its system or its Python lacks a kind of evidence.
-        counter: The descriptor of /proc/self/io.
         printed_writes: How many of the system's writes were output to stdout or stderr.
     """
 
     def __init__(self):
         self.is_in_doubt = not (sys.platform == "linux" and hasattr(sys, "addaudithook"))
-        self.counter = None
         self.printed_writes = 0
         self.c_libraries = None
         self.resource = None
@@ -121,14 +118,8 @@ def counts():
     """Return how often this process has written, except by printing, and has blocked; None if unknown."""
     resource = _process.resource
     blocks = resource.getrusage(resource.RUSAGE_THREAD).ru_nvcsw  # novm
-    try:
-        if _process.counter is None:
-            _process.counter = open_descriptor("/proc/self/io", os.O_RDONLY)
-        words = os.pread(_process.counter, 200, 0).split()  # novm
-        return int(words[words.index(_COUNT_OF_WRITES) + 1]) - _process.printed_writes, blocks
-    except Exception:  # a call may have closed the descriptor, and opened another file with its number
-        _process.counter = None
-        return None
+    writes = write_count.read()
+    return None if writes is None else (writes - _process.printed_writes, blocks)
 
 
 def has_written_since(earlier_counts):

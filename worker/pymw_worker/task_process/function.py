@@ -255,6 +255,8 @@ def call(function, args, kwargs):
     If the function forks, and the new process returns from it or raises something, that process ends here.
     """
     process = os.getpid()
+    if names.READS in sys.modules:
+        sys.modules[names.READS].note_call(function, args, kwargs)
     try:
         value = function(*args, **kwargs)
     except:

@@ -27,6 +27,7 @@ import types
 import weakref
 
 from pymw_worker import errors, old_paths, text
+from pymw_worker.names import READS
 from pymw_worker.task_process import call_checks, library_settings, task_changes, withheld
 
 try:
@@ -370,6 +371,8 @@ class State(object):
             function = self._prepare_call()
             if self.pool is not None:
                 self.pool.before_call()
+            if READS in sys.modules:  # only now are the variables what the call gets
+                sys.modules[READS].note_call(function, (), {}, self.folder)
             if changes is not None:
                 waiting = changes.note_process()
             checks_of_call = self.checks.before_call()

@@ -87,8 +87,7 @@ def run(preloaded, card=None, after_job=None, worker_options=None):
     sys.modules["__main__"] = types.ModuleType("__main__")  # without the worker's names
     if refusal:
         return _write_outcome(slot, _unloadable, refusal)
-    if os.environ.pop(names.RUN_VARIABLE, None):
-        task_files.watch()
+    run_job = _watched(_run, os.environ.pop(names.RUN_VARIABLE, None), slot)
     kept = None
     if names.KEEP_VARIABLE in os.environ:
         from pymw_worker.task_process import keeping
@@ -101,7 +100,9 @@ def run(preloaded, card=None, after_job=None, worker_options=None):
     folder, load = os.getcwd(), load_first
     while True:
         findings.begin_job(slot)
-        status = _write_outcome(slot, _run, load, bundle_path, arguments_path, slot, folder, worker_options)
+        status = _write_outcome(
+            slot, run_job, load, bundle_path, arguments_path, slot, folder, worker_options
+        )
         if after_job is not None:
             after_job()
         job = status == 0 and kept is not None and kept.next_job()
@@ -111,6 +112,19 @@ def run(preloaded, card=None, after_job=None, worker_options=None):
 
         bundle_path, arguments_path, load = job.bundle, job.arguments, function.load_next
         worker_options = None
+
+
+def _watched(run_job, program_folders, slot):
+    """Return a function like `run_job` that does what a run needs, if there is one."""
+    if not program_folders:
+        return run_job
+    task_files.watch()
+    if sys.version_info < (3, 7) or sys.platform == "wasi":
+        return run_job
+    from pymw_worker.reads import job_report
+
+    job_report.begin_process(program_folders, slot)
+    return lambda *values: job_report.run(findings.of_files, run_job, *values)
 
 
 def _write_outcome(slot, produce, *values):

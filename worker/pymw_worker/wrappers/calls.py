@@ -124,6 +124,8 @@ class _Job(object):
         self._survives = survives
         self._lookups = sys.modules.get(_LOOKUPS) if self._has_separate_tasks else None
         self._getpid = os.getpid
+        self._reads = sys.modules.get(names.READS)
+        self._task = self._reads and self._reads.current()  # only a run wants to know what calls read
         self._process = os.getpid()
         self._marker = _CallMarker()
         self._series = series.Series(self._attempt, self._accept)
@@ -134,9 +136,11 @@ class _Job(object):
         """Return what Calls does."""
         ended, make, last = self._ended, self._series.make, len(self._calls) - 1
         try:
+            if self._task:
+                self._task.call.forget_arguments()
             ended.write_journal()
             position = ended.position()
-            while position <= last and ended.may_begin_call() and make(position, position == last):
+            while position <= last and ended.may_begin_call(self._task) and make(position, position == last):
                 position += 1
             if self._getpid() != self._process:
                 return None
@@ -164,12 +168,11 @@ class _Job(object):
             call = self._calls[position]
             findings.position, findings.found = position, None
             try:  # not in a method of its own: tracebacks skip exactly one frame of ours
-                if type(call) is tuple:
-                    value = self._function(*call)
-                else:
-                    args, kwargs = load(call)
-                    value = self._function(*args, **kwargs)
-                    args = kwargs = None
+                args, kwargs = (call, {}) if type(call) is tuple else load(call)
+                if self._task:
+                    self._reads.note_call(self._function, args, kwargs)
+                value = self._function(*args, **kwargs)
+                args = kwargs = None
                 if type(value) not in _ATOMS and self._is_sent:
                     value, outcome.pickle = _fixed_with_pickle(value, self._has_separate_tasks)
                 outcome.value = value
@@ -182,6 +185,8 @@ class _Job(object):
             outcome.findings, findings.position = findings.found, None
             if self._getpid() != self._process:
                 return None
+            if self._task:
+                self._task.end_call(position if self._has_separate_tasks else None)
         if marks:
             outcome.marks = marks.measure(position, outcome.trace)
         if (marks and outcome.marks is None) or (outcome.failure and self._ends_with(outcome.failure)):
@@ -348,11 +353,11 @@ class _Ended(object):
         # A broken computer may have caused both kinds.
         self._crashes = len([each for each in self.failures.values() if each[0] in (CRASHED, LACKING)])
 
-    def may_begin_call(self):
-        """Return whether there is time and room for another call."""
+    def may_begin_call(self, task=None):
+        """Return whether there is time and room for another call, given the Task of reads/watch.py."""
         if self.values and self._is_late():
             return False
-        is_full = self._traced >= MAX_TRACED or self.is_report_full
+        is_full = self._traced >= MAX_TRACED or self.is_report_full or (task and task.is_full())
         if is_full and self._seconds is not None:  # another job has room for the rest
             return False
         # Later values could not leave either. The program divides the job, and finds the faulty call.

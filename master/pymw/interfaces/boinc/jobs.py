@@ -371,7 +371,7 @@ class JobMaker:
             most=most_files,
             keep=batch_of(name) if self._may_keep_process(task, demand) else "",
             map_name=task.work.map_name,
-            wish=shared_disk.wish(task, data_names),
+            wish=shared_disk.wish(task, data_names, has_run=not self.is_transient),
             isolation=self.environments.isolation(bundle, task.options, calls_of(task)),
         )
         return Job(

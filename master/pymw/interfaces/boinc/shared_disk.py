@@ -30,7 +30,7 @@ def refusal(backend: Backend, replicas: int) -> InterfaceError | None:
     return None
 
 
-def wish(job: Task, data_names: Sequence[str]) -> Wish | None:
+def wish(job: Task, data_names: Sequence[str], has_run: bool) -> Wish | None:
     """Return what the worker must know of a job; None if it lacks the option."""
     if job.options.place is None:
         return None
@@ -39,4 +39,4 @@ def wish(job: Task, data_names: Sequence[str]) -> Wish | None:
     identifiers = [new_identifier() for _ in range(max(calls, default=0) + 1)]
     for position, call in calls.items():
         identifiers[position] = call.checkpoints
-    return job.options.wish(identifiers, data_names)
+    return job.options.wish(identifiers, data_names, has_run)

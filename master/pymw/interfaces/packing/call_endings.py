@@ -62,7 +62,7 @@ def endings_of(
         call.record.log = parts.with_unshown(own) if call is printer else own
         if call.logged is not None and call.logged.traceback and call.record.status == ending.EXCEPTION:
             call.record.traceback = call.logged.traceback.decode(errors="replace")
-        end = call_record.ending_of(call.record, call.own_facts(made_facts))
+        end = call_record.ending_of(call.record, call.own_facts(made_facts), call.position)
         end.own_findings = parts.findings.ranges.of_call(call.position)
         end.duration = None if call.logged is None else call.logged.elapsed / 1e6
         end.started, end.doubts = started, doubts

@@ -180,7 +180,7 @@ def logged_calls(packed: bytes) -> dict[int, LoggedCall]:
 
 def share_of_facts(facts: dict[str, str], calls: int) -> dict[str, str]:
     """Return the facts in the log of several calls for one of them: with its share of the seconds."""
-    shared = {name: value for name, value in facts.items() if name != parts.SERIES}
+    shared = {name: value for name, value in facts.items() if name not in (parts.SERIES, log_facts.READS)}
     for name in ("elapsed", "cpu", "call"):
         try:
             shared[name] = f"{float(shared[name]) / calls:.3f}"

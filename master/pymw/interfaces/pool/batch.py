@@ -13,7 +13,7 @@ from pymw_worker.task_api import series
 from pymw_worker.task_process import library_settings
 
 from pymw.interfaces.pool import call as calls
-from pymw.interfaces.pool import code, shared, variables
+from pymw.interfaces.pool import code, reading, shared, variables
 from pymw.interfaces.pool.call import Outcome, Report
 from pymw.interfaces.pool.frames import WorkerEnd
 from pymw.interfaces.pool.live import TaskFeedback
@@ -73,6 +73,7 @@ class Runner:
 
         Its arguments are the pickled call, or else the inherited `initargs`.
         """
+        watched = reading.begin_task(digest, self._scratch)
         try:
             first = code.load(digest, data)
             with first.place():
@@ -89,6 +90,8 @@ class Runner:
             self._streams.take()
             self._send(BROKEN, f"{type(error).__name__}: {text.message_of(error)}".encode("utf-8", "replace"))
             return False
+        if watched:
+            reading.text_of(watched)  # the process keeps what it has read, for all its tasks
         self._streams.take()  # this output does not belong to a task
         self._streams.note()
         self._surroundings.note()

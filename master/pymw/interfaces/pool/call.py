@@ -22,7 +22,7 @@ from pymw_worker.task_api import written_files
 from pymw_worker.task_process import function
 
 from pymw.interfaces.pool import code as codes
-from pymw.interfaces.pool import output_files, returned, variables
+from pymw.interfaces.pool import output_files, reading, returned, variables
 from pymw.interfaces.pool.code import Code, Unloadable
 from pymw.interfaces.pool.live import Files, TaskFeedback
 from pymw.interfaces.pool.output_files import OutputRequest
@@ -31,7 +31,7 @@ from pymw.interfaces.pool.surroundings import Surroundings
 from pymw.programs.changes.immutable import ATOMS
 from pymw.results import call_record
 from pymw.results.call_record import CallLog, CallRecord
-from pymw.tasks import ending
+from pymw.tasks import ending, log_facts
 from pymw.tasks.ending import Ending
 
 # The fields of an Ending that are sent: the first ones, without empty ones at the end.
@@ -52,12 +52,14 @@ class Outcome(NamedTuple):
         head: The first fields of its report.
         left: The files that it has left.
         records: Those of its reports.
+        reads: What it has read, if a run wants to know.
         unsynced: The files that the master must sync.
     """
 
     head: Report
     left: list[str]
     records: bytes
+    reads: str
     unsynced: list[str]
     started: float
     finished: float
@@ -65,7 +67,7 @@ class Outcome(NamedTuple):
     def report(self, streams: Streams) -> Report:
         """Return the task's report, with the output since the last one."""
         head = self.head
-        details = (*streams.take(), self.left, self.records, *self.unsynced)
+        details = (*streams.take(), self.left, self.records, self.reads, *self.unsynced)
         if len(head) == 2 and not any(details):
             return (head[1], self.started, self.finished)
         empty_fields = ("", "", "")[len(head) - 2 :]
@@ -89,6 +91,7 @@ def run(
     started = time.time()
     streams.install()
     left: list[str] = []
+    watched = reading.begin_task(digest, scratch, wanted and wanted.place)
     try:
         code = codes.load(digest, data, scratch)
         live.portable = code.portable
@@ -108,6 +111,7 @@ def run(
     except (Exception, SystemExit) as error:  # the function's own are caught elsewhere
         report = _not_run(error)
     finally:
+        reads = reading.text_of(watched) if watched else ""
         if wanted is not None:
             output_files.remove(wanted)
     unsynced: list[str] = []
@@ -115,7 +119,7 @@ def run(
         unsynced = _sync_or_hand_over(scratch, wanted, is_beside_master, time.time() - started)
     except OSError as error:
         report = _not_run(FormatError(f"the task's files cannot be put on the disk: {text.reason(error)}"))
-    return Outcome(report, left, live.records, unsynced, started, time.time())
+    return Outcome(report, left, live.records, reads, unsynced, started, time.time())
 
 
 def _sync_or_hand_over(
@@ -156,9 +160,10 @@ def ending_of(report: Report, facts: dict[str, str]) -> Ending:
         data, started, finished = report
         record = CallRecord(ending.VALUE, data)
     else:
-        status, data, kind, message, trace, stdout, stderr, left, records, *unsynced, started, finished = (
-            report
-        )
+        status, data, kind, message, trace, stdout, stderr, left, records, reads, *rest = report
+        *unsynced, started, finished = rest
+        if reads:
+            facts = {**facts, log_facts.READS: reads}
         log = CallLog.of_streams({"left": "\n".join(left)} if left else {}, stdout, stderr, records)
         record = CallRecord(status, data, kind, message, trace, log)
     end = call_record.ending_of(record, facts)
@@ -278,7 +283,8 @@ def run_alone(
         call: The pickled arguments.
         heard: The path of files for progress and reports, if the master is on this computer.
         wanted: The files to return.
-        has_run: Whether a run saves the value, so that the task's files must be on the disk first.
+        has_run: Whether a run saves the value, so that the task's files must be on the disk first, and
+            its report must say what it has read.
     """
     live = TaskFeedback(Files(heard) if heard else None)
     with _alone:
@@ -289,6 +295,7 @@ def run_alone(
         is_only_task = len(_before) == 1 and threading.current_thread() is threading.main_thread()
     if has_run:
         written_files.begin()
+        reading.begin()
     try:
         with live.accepting_reports():
             make = partial(run, digest, data, call, _streams[0], live, None, wanted)
@@ -301,6 +308,7 @@ def run_alone(
     finally:
         if has_run:
             written_files.end()
+            reading.end()
         with _alone:
             before = _before.pop()
             if not _before:
@@ -309,10 +317,17 @@ def run_alone(
 
 
 def run_in_thread(
-    function: Callable[..., Any], args: tuple[Any, ...], kwargs: dict[str, Any], live: TaskFeedback
+    function: Callable[..., Any],
+    args: tuple[Any, ...],
+    kwargs: dict[str, Any],
+    live: TaskFeedback,
+    has_run: bool,
 ) -> Ending:
     """Call a function in a thread of the master's own process; the value is not pickled."""
     started = time.time()
+    watched = reading.begin_task("") if has_run else None
+    if watched:
+        reading.note_call(function, args, kwargs)
     with live.accepting_reports():
         try:
             value = function(*args, **kwargs)
@@ -320,5 +335,7 @@ def run_in_thread(
         except BaseException as error:  # including SystemExit: it would silently end the pool's thread
             name, message = values.type_name(error), text.message_of(error)
             end = Ending(ending.EXCEPTION, None, name, message, _traceback(error), error=error)
+    if watched and (reads := reading.text_of(watched)):
+        end.facts = {log_facts.READS: reads}
     end.started, end.records = started, live.records
     return end

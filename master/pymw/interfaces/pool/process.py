@@ -19,7 +19,7 @@ from pymw_worker.system import durable
 from pymw_worker.task_api import series, written_files
 from pymw_worker.task_process import effects
 
-from pymw.interfaces.pool import batch, frames, logged, variables
+from pymw.interfaces.pool import batch, frames, logged, reading, variables
 from pymw.interfaces.pool.live import TaskFeedback
 from pymw.interfaces.pool.shared import SharedState
 from pymw.interfaces.pool.streams import Streams
@@ -63,7 +63,7 @@ def main(setup: dict[str, Any], initargs: tuple[Any, ...] = ()) -> None:
             shared objects: The objects that a fork shares with the program, by id.
             variables: The variables with such objects that cannot be sent, which a fork keeps whole.
             hands_on: Whether a function gets the variables that others have left.
-            has_run: Whether a run saves the values, so that tasks must sync their files.
+            has_run: Whether a run saves the values, so that tasks must sync and report their files.
         initargs: The initializer's arguments, if they are inherited.
     """
     import_hook.end()
@@ -97,7 +97,7 @@ def main(setup: dict[str, Any], initargs: tuple[Any, ...] = ()) -> None:
         os.register_at_fork(after_in_child=runner.is_copied)
     _inherit_variables(setup)
     if setup["has_run"]:
-        written_files.begin()
+        _watch_files()
     if "initializer" in setup and not runner.initialize(initargs, *setup["initializer"]):
         connection.close()  # the master then waits only a moment for threads of the initializer
         return
@@ -105,6 +105,11 @@ def main(setup: dict[str, Any], initargs: tuple[Any, ...] = ()) -> None:
         runner.run(message)
         del message
     streams.pass_on()  # threads of tasks, and exit handlers, may still print
+
+
+def _watch_files() -> None:
+    written_files.begin()
+    reading.begin()
 
 
 def _use_tracker(descriptor: int) -> None:

@@ -1,0 +1,311 @@
+"""Saves what each call has read, and compares it when the program submits that call again.
+
+    def rate(year):
+        return read_table("rates.csv")[year]    # after a correction of that file, the saved value is wrong
+
+The call's process reports its files, listings and variables (pymw_worker/reads). The fact `inputs` of its
+ending then has a line with the program's folder and the digests of those variables, and a line for each
+block of entries. Many calls may have read the same files, so a long block is saved once, in the table
+`inputs`, and the line has only its name.
+"""
+
+from __future__ import annotations
+
+import json
+import secrets
+import time
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import suppress
+from functools import lru_cache
+from typing import NamedTuple
+
+from pymw_packager.warn_once import WarnOnce
+from pymw_worker.errors import FormatError
+from pymw_worker.formats import input_list
+
+from pymw import terminal
+from pymw.interfaces.base import Task
+from pymw.programs.code_bundle import CodeBundle
+from pymw.runs import surroundings
+from pymw.runs.input_files import Disk, Entry, Verdict, relative_to
+from pymw.runs.reached_names import ReachedNames
+from pymw.runs.record import TaskRecord
+from pymw.runs.recorder import Recorder
+from pymw.runs.scratch_files import ScratchFiles
+from pymw.runs.store import Change, Store, sqlite_text
+from pymw.tasks import ending, log_facts
+from pymw.tasks.ending import Ending
+
+_LONGEST_INLINE = 500  # characters of a block
+_MOST_KNOWN = 10_000  # blocks that are kept in memory
+_MAP_SECONDS = 1.0  # for which the calls of one map share the comparison of a long block
+_READ = (input_list.FILE, input_list.CONSUMED)
+_NO_FILES = (input_list.VARIABLE, input_list.WROTE, input_list.HOLDER)
+_OF_HOLDER = f'[["{input_list.HOLDER}"'
+_SALT = "salt of variables"
+
+
+class ChangedInput(NamedTuple):
+    """An input that differs: a "file", a "listing" or a "variable", with its name if that is known."""
+
+    kind: str
+    name: str
+
+    def __str__(self) -> str:
+        if not self.name:
+            return "a file that it may have read"
+        return (
+            f"the environment variable {self.name}"
+            if self.kind == "variable"
+            else f"the {self.kind} {self.name}"
+        )
+
+
+class _Saved(NamedTuple):
+    """The fact `inputs`: the program's folder, the digests of variables, and blocks or their names."""
+
+    folder: str
+    variables: dict[str, str]
+    lines: list[str]
+
+
+class _Comparison(NamedTuple):
+    """The first changed input of a block, and the name of the first that is missing."""
+
+    change: ChangedInput | None = None
+    missing: str = ""
+
+
+class Inputs:
+    """The inputs of one run's calls. Any thread may use it, and its methods raise RunError."""
+
+    def __init__(self, kept: Store, recorder: Recorder) -> None:
+        self._store = kept
+        self._recorder = recorder
+        salt = kept.setting(_SALT)
+        if not salt:
+            salt = secrets.token_hex(16)
+            kept.set(_SALT, salt)
+        self._program = surroundings.Observer(salt)
+        self._disk = Disk(kept, recorder)
+        self._scratch = ScratchFiles(kept, recorder)
+        self._reached = ReachedNames()
+        self._warnings = WarnOnce()
+        self._blocks: dict[str, str] = {}  # the long ones that the run has, by name
+        self._of_maps: dict[tuple[str, ...], tuple[float, _Comparison]] = {}
+        self._may_have_unused = False
+
+    def note_submission(self, record: TaskRecord, bundle: CodeBundle) -> None:
+        """Note the program's folder and variables for a new task."""
+        self._reached.note(record.function, bundle)
+        record.surroundings = self._program.now()
+
+    # Saving.
+
+    def note_hand_over(self, tasks: Iterable[Task]) -> None:
+        """Save the surroundings of calls on a shared disk, whose results a later program may get."""
+        names: dict[surroundings.Surroundings, str] = {}
+        for task in tasks:
+            if task.options.shared_disk:
+                submitted = task.record.surroundings
+                if submitted not in names:
+                    text = json.dumps([submitted.folder, submitted.digests()])
+                    names[submitted] = f"environment {input_list.name_of(text)}"
+                    self._recorder.write((Change.INPUT, (names[submitted], text)))
+                row = f"task {task.record.number}", f"{self._store.program} {names[submitted]}"
+                self._recorder.write((Change.INPUT, row))
+
+    def take_arrival(self, task: Task, end: Ending) -> bool:
+        """If an earlier program has left this call on a shared disk, do what `save` does, and return True."""
+        program, _, name = self._store.input_text(f"task {task.record.number}").partition(" ")
+        if program in ("", str(self._store.program)) or log_facts.READS not in end.facts:
+            return False
+        folder, digests = json.loads(self._store.input_text(name))
+        self._save(task.record, end, folder, lambda variable: digests.get(variable, ""))
+        return True
+
+    def save(self, task: Task, end: Ending) -> None:
+        """Turn what a call's process has reported into the fact `inputs`."""
+        if log_facts.READS not in end.facts:
+            return
+        if end.origin == ending.VOLUNTEER and not task.options.shared_disk:  # it has only what was sent
+            end.facts = {name: fact for name, fact in end.facts.items() if name != log_facts.READS}
+            return
+        submitted = task.record.surroundings
+        self._save(task.record, end, submitted.folder, submitted.digest_of)
+
+    def _save(self, record: TaskRecord, end: Ending, folder: str, digest_of: Callable[[str], str]) -> None:
+        end.facts = dict(end.facts)  # other calls may share them
+        blocks = [
+            block for block in end.facts.pop(log_facts.READS).split("\n") if self._counts(block, record)
+        ]
+        names = [entry.name for entry in _entries_of(input_list.VARIABLE, blocks)]
+        variables = {name: digest_of(name) for name in names if surroundings.counts(name)}
+        end.facts[log_facts.INPUTS] = self._fact(folder, variables, blocks)
+        for entry in _entries_of(input_list.WROTE, blocks):
+            self._scratch.note(record, entry, entry.name, is_saved=False)
+
+    def _counts(self, block: str, record: TaskRecord) -> bool:
+        """Return False for what the call's process has kept in a place that the call cannot reach."""
+        if not block.startswith(_OF_HOLDER):
+            return True
+        holder = _entries_in(block)[0]
+        return holder.kind != input_list.HOLDER or self._reached.may_use(record.function, *holder[1:3])
+
+    def _fact(self, folder: str, variables: dict[str, str], blocks: list[str]) -> str:
+        head = json.dumps([folder, variables]) if variables else _head_of(folder)
+        return "\n".join([head, *map(self._line_of, blocks)])
+
+    def _line_of(self, block: str) -> str:
+        if len(block) <= _LONGEST_INLINE and block.startswith("["):
+            return block
+        name = f"block {_name_of(block)}"
+        if name not in self._blocks:
+            self._recorder.write((Change.INPUT, (name, sqlite_text(block))))
+            self._remember(name, block)
+        return name
+
+    def _remember(self, name: str, block: str) -> None:
+        if len(self._blocks) >= _MOST_KNOWN:
+            self._blocks = {}
+        self._blocks[name] = block
+
+    def _block_of(self, line: str) -> str:
+        if line.startswith("["):
+            return line
+        block = self._blocks.get(line, "")
+        if not block and (block := self._store.input_text(line)):
+            self._remember(line, block)
+        return block
+
+    # Comparing.
+
+    def change_of(self, task: Task, end: Ending) -> ChangedInput | None:
+        """Return an input of a saved call that differs now that the program has submitted it again."""
+        if (saved := _saved_in(end)) is None:
+            return None
+        record = task.record
+        for name, digest in saved.variables.items():
+            if record.surroundings.digest_of(name) != digest:
+                return ChangedInput("variable", name)
+        for line in saved.lines:
+            change, missing = self._comparison_of(line, saved.folder, task, end)
+            record.missing_input = record.missing_input or missing
+            if change is not None:
+                self._may_have_unused |= any(not line.startswith("[") for line in saved.lines)
+                return change
+        return None
+
+    def _comparison_of(self, line: str, folder: str, task: Task, end: Ending) -> _Comparison:
+        """Compare a block. All calls of a map may have read the same thousand files."""
+        if line.startswith("[") or not task.work.map_name:
+            return self._compare(line, folder, task.record, end)
+        key = line, folder, task.work.map_name
+        expiry, comparison = self._of_maps.get(key, (0.0, _Comparison()))
+        if time.monotonic() > expiry:
+            comparison = self._compare(line, folder, task.record, end)
+            if len(self._of_maps) >= _MOST_KNOWN:
+                self._of_maps = {}
+            self._of_maps[key] = time.monotonic() + _MAP_SECONDS, comparison
+        return comparison
+
+    def _compare(self, line: str, folder: str, record: TaskRecord, end: Ending) -> _Comparison:
+        here, missing = record.surroundings.folder, ""
+        for entry in _entries_in(self._block_of(line)):
+            if entry.kind in _NO_FILES:
+                continue
+            names = entry.names_after_move(folder, here) if entry.name else [""]
+            verdict = self._disk.verdict(entry, names)
+            if verdict is Verdict.SAME:
+                continue
+            if entry.kind in _READ and self._scratch.has_had(record, entry, names[0], end.finished or 0.0):
+                continue
+            shown = _shown(names[-1], here)
+            if verdict is Verdict.CHANGED:
+                return _Comparison(
+                    ChangedInput("listing" if entry.kind == input_list.LISTED else "file", shown)
+                )
+            missing = missing or shown
+        return _Comparison(None, missing)
+
+    def accept(self, task: Task, end: Ending) -> None:
+        """Note that a saved value is used, after `change_of`."""
+        if (saved := _saved_in(end)) is None:
+            return
+        record = task.record
+        if record.missing_input and not self._warnings.has_warned("missing"):
+            message = (
+                f"{record.missing_input} is missing now: the run keeps the saved values of "
+                f"{task.work.name} and all others whose input files are missing"
+            )
+            self._warnings.warn(terminal.visible(message), topic="missing")
+        for entry in _entries_of(input_list.WROTE, map(self._block_of, saved.lines)):
+            path = entry.names_after_move(saved.folder, record.surroundings.folder)[0]
+            self._scratch.note(record, entry, path, is_saved=True)
+
+    def renew(self, task: Task, end: Ending) -> None:
+        """Make a saved ending hold for its files and variables as they are now."""
+        if (saved := _saved_in(end)) is None:
+            return
+        now = task.record.surroundings
+        blocks = []
+        for line in saved.lines:
+            entries = [entry for entry in _entries_in(self._block_of(line)) if entry.name]
+            renewed = [
+                self._disk.renewed(each, each.names_after_move(saved.folder, now.folder)) for each in entries
+            ]
+            blocks += input_list.write([entry for entry in renewed if entry is not None])
+        variables = {name: now.digest_of(name) for name in saved.variables}
+        end.facts = {**end.facts, log_facts.INPUTS: self._fact(now.folder, variables, blocks)}
+
+    def remove_unused(self) -> None:
+        """Remove the blocks of values that were computed again, when all tasks have ended."""
+        if self._may_have_unused:
+            self._recorder.flush()
+            facts = (json.loads(log).get("facts", {}) for log in self._store.logs_with(log_facts.INPUTS))
+            self._store.keep_blocks(
+                {line for each in facts for line in each.get(log_facts.INPUTS, "").split("\n")}
+            )
+
+
+def _saved_in(end: Ending) -> _Saved | None:
+    fact = end.facts.get(log_facts.INPUTS)
+    if fact is None:  # it has read nothing, or an earlier release has saved it
+        return None
+    head, *lines = fact.split("\n")
+    with suppress(ValueError):
+        match json.loads(head):
+            case [str(folder), dict(variables)]:
+                return _Saved(folder, variables, lines)
+    return None  # a volunteer of an earlier release could choose any name for a fact
+
+
+@lru_cache(maxsize=8)
+def _head_of(folder: str) -> str:
+    return json.dumps([folder, {}])
+
+
+@lru_cache(maxsize=1000)
+def _name_of(block: str) -> str:
+    return str(input_list.name_of(block))
+
+
+@lru_cache(maxsize=1000)
+def _entries_in(block: str) -> list[Entry]:
+    """Return the entries of a block. A damaged one may have had any."""
+    try:
+        return [Entry(*fields) for fields in input_list.read(block)]
+    except FormatError:
+        return _entries_in(input_list.INCOMPLETE)
+
+
+def _entries_of(kind: str, blocks: Iterable[str]) -> Iterator[Entry]:
+    for block in blocks:
+        if f'["{kind}"' in block:  # most need not be parsed
+            yield from (entry for entry in _entries_in(block) if entry.kind == kind and entry.name)
+
+
+def _shown(path: str, folder: str) -> str:
+    """Return a path for a message: relative if it is in the program's folder."""
+    relative = relative_to(path, folder) if path and folder else path
+    return path if relative.startswith("..") else relative

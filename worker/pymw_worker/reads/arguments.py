@@ -1,0 +1,113 @@
+"""Finds the files that a call's arguments name: compiled code and other programs open them unseen."""
+
+import functools
+import os
+import sys
+import types
+
+from pymw_worker.task_api import repeated_imports, watched_functions
+
+_NUMBERS = frozenset([int, float, bool, complex, type(None)])
+_FUNCTIONS = (types.FunctionType, types.BuiltinFunctionType, type)
+_SEQUENCES = (list, tuple, set, frozenset)
+_LONGEST_PATH = 1024
+_DEEPEST = 7
+# A list of a million words must not cost a million lookups. So the search ends after this many items in a
+# row that are no files, and a list of paths is searched to its end.
+_MISSES_IN_SEQUENCE = 16
+_MISSES_IN_MAPPING = 200
+_MISSES_IN_CALL = 1000
+
+_access = watched_functions.ACCESS.unwatched
+
+
+def paths_in(called, values):
+    """Return the existing paths in a call's arguments, and in those that a partial or an object brings."""
+    if type(called) is types.FunctionType and called.__code__.co_filename.startswith("<pymw "):
+        called = [cell.cell_contents for cell in called.__closure__ or ()]  # an initializer comes before it
+    is_plain = type(called) in _FUNCTIONS or type(called).__module__.startswith("pymw_worker.")
+    if is_plain and _NUMBERS.issuperset(map(type, values)):  # the quick way for most short calls
+        return ()
+    search = _Search()
+    search.look_at_all(values, _MISSES_IN_CALL, 0)
+    if not is_plain:
+        search.look_at_all([called], 1, 0)
+    return search.paths
+
+
+class _Search(object):
+    def __init__(self):
+        self.paths = []
+        self._misses_left = _MISSES_IN_CALL
+
+    def look_at_all(self, values, most_misses, depth):
+        misses = 0
+        for value in values:
+            earlier = len(self.paths)
+            if type(value) not in _NUMBERS:
+                self._look_at(value, depth)
+            if len(self.paths) > earlier:
+                misses = 0
+                self._misses_left = _MISSES_IN_CALL
+                continue
+            misses += 1
+            self._misses_left -= 1
+            if misses >= most_misses or self._misses_left <= 0:
+                return
+
+    def _look_at(self, value, depth):
+        kind = type(value)  # isinstance would run the value's own code
+        if issubclass(kind, str):
+            self._try(str.__str__(value))
+        elif kind.__module__.startswith("pathlib"):
+            self._try(str(value))
+        elif depth >= _DEEPEST:
+            return
+        elif issubclass(kind, _SEQUENCES):
+            base = [each for each in _SEQUENCES if issubclass(kind, each)][0]
+            most_misses = _MISSES_IN_MAPPING if hasattr(kind, "_fields") else _MISSES_IN_SEQUENCE
+            self.look_at_all(base.__iter__(value), most_misses, depth + 1)
+        else:
+            self.look_at_all(_parts_of(value, kind), _MISSES_IN_MAPPING, depth + 1)
+
+    def _try(self, path):
+        try:
+            if 0 < len(path) <= _LONGEST_PATH and _access(path, os.F_OK):
+                self.paths.append(path)
+        except ValueError:  # it has a null, or a lone surrogate
+            pass
+
+
+def _parts_of(value, kind):
+    if issubclass(kind, dict):
+        return dict.values(value)
+    if issubclass(kind, functools.partial):
+        return (value.func,) + value.args + tuple(value.keywords.values())
+    if kind is types.MethodType:
+        return (value.__self__,)
+    if kind.__name__ == "BatchedCalls":  # of joblib
+        return getattr(value, "items", ())
+    if not _has_settings(kind):
+        return ()
+    slots = [slot for slot in vars(kind).values() if type(slot) is types.MemberDescriptorType]  # novm
+    parts = [_value_of(slot, value) for slot in slots if kind is not types.SimpleNamespace]  # novm
+    try:
+        return parts + list(object.__getattribute__(value, "__dict__").values())
+    except AttributeError:
+        return parts
+
+
+def _has_settings(kind):
+    """Return whether the attributes of a class's instances are the user's, as in a dataclass."""
+    if kind.__name__ in ("Namespace", "SimpleNamespace") or kind.__module__ == "__main__":
+        return not issubclass(kind, type)
+    path = getattr(sys.modules.get(kind.__module__), "__file__", None)
+    is_of_pymw = kind.__module__.partition(".")[0] in ("pymw", "pymw_worker")
+    return bool(path) and not (is_of_pymw or issubclass(kind, type) or repeated_imports.is_library(path))
+
+
+def _value_of(slot, instance):
+    try:
+        return slot.__get__(instance)
+    except AttributeError:
+        return None

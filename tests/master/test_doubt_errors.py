@@ -14,6 +14,7 @@ import pymw
 import pytest
 from pymw.files.returning import file_report
 from pymw.runs.again import Again
+from pymw.runs.table import Table
 from pymw.tasks import findings
 from pymw_worker.files import lookup_purpose
 from pymw_worker.task_api import call_findings
@@ -155,6 +156,8 @@ def test_a_run_remembers_which_calls_of_a_chunk_have_raised(tmp_path):
         assert are_errors(got, "a random generator") == [False, True, False]
         outcomes_of_starts.append([getattr(each, "value", each) for each in got])
     assert outcomes_of_starts[0] == outcomes_of_starts[1]
+    (chunk,) = Table(tmp_path / "run").tasks()
+    assert [call.state for call in chunk.calls] == ["finished", "failed", "finished"]
 
 
 @pytest.mark.slow

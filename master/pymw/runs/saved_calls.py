@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import pickle
 import pickletools
+from collections.abc import Container
 from dataclasses import dataclass
 from functools import cache
 from typing import Any
@@ -84,6 +85,12 @@ class TaskCalls:
         """Give all calls the state of a task without a value."""
         for call in self.calls:
             call.state, call.error = state, error
+
+    def set_failure(self, positions: Container[int], error: tuple[str, str]) -> None:
+        """Give some of the finished calls an error in the place of their value."""
+        for position, call in enumerate(self.calls):
+            if position in positions and call.state == "finished":
+                call.state, call.value, call.error = "failed", None, error
 
     def set_value(self, value: Any) -> None:
         """Give the calls their parts of the task's untrusted value. Raises anything if it is damaged."""

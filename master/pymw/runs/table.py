@@ -17,7 +17,7 @@ from pymw.runs import json_values, store
 from pymw.runs.descriptions import Descriptions
 from pymw.runs.run_folder import error_context
 from pymw.runs.saved_calls import Call, TaskCalls
-from pymw.tasks import log_facts
+from pymw.tasks import log_facts, wrong_values
 from pymw.tasks.ending import Ending
 
 _AT_ONCE = 200  # rows of one query: a long one would prevent the database from truncating its log
@@ -171,14 +171,21 @@ class Table:
 
 
 def _add_outcome(task: SavedTask, calls: TaskCalls) -> None:
-    if task.row["state"] != store.FINISHED:
-        calls.set_state("failed", (task.row["kind"], task.row["message"]))
+    assert task.end is not None
+    error = task.row["kind"], task.row["message"]
+    has_some_values = log_facts.WRONG_CALLS in task.end.facts  # only some calls have raised DoubtError
+    if task.row["state"] != store.FINISHED and not has_some_values:
+        calls.set_state("failed", error)
         return
     try:
         task.value = json_values.load(task.row["data"] or b"")
         calls.set_value(task.value)
-    except Exception as error:
-        task.problem = _described(error)
+        if task.row["state"] != store.FINISHED:
+            calls.set_failure(wrong_values.wrong_calls(task.end, len(calls.calls)), error)
+    except Exception as problem:
+        task.problem = _described(problem)
+        if task.row["state"] != store.FINISHED:
+            calls.set_state("failed", error)
 
 
 def _described(error: Exception) -> str:

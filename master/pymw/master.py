@@ -477,7 +477,7 @@ class Master(concurrent.futures.Executor):
         """Return the same master for many calls of one function, as `map` submits them.
 
         All use the same code bundle, even if the program changes something in the meantime. With
-        `shares_jobs`, several may go into one volunteer's job.
+        `shares_jobs`, several may go into one job.
         """
         other = self.options()
         other._options = self._with_place(self._options)

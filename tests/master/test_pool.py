@@ -224,9 +224,7 @@ def look_up(index):
     return table[-index], helper.describe(), os.environ["MODE"], starts == [os.getpid()]
 
 if __name__ == "__main__":
-    interface = pymw.GenericInterface(2)
-    interface.job_seconds = 600  # calls share jobs, as on volunteers' computers
-    with pymw.Pool(initializer=load, initargs=(table,), interface=interface) as pool:
+    with pymw.Pool(2, initializer=load, initargs=(table,), interface="generic") as pool:
         print(pool.apply(look_up, (1,)))
         print(pool.map(look_up, range(1, 31)) == [(200 - 2 * x, "m", "fast", True) for x in range(1, 31)])
     with pymw.Executor(1, initializer=load, initargs=([1, 2],), interface="generic") as executor:

@@ -47,12 +47,6 @@ def messages(caught):
     return [str(warning.message) for warning in caught]
 
 
-def keeping():
-    interface = pymw.GenericInterface(1)
-    interface.job_seconds = 1
-    return interface
-
-
 def drawing(program, seeding, draw):
     return program(f"def init():\n    global rng\n    {seeding}\ndef replicate(x=0):\n    return {draw}\n")
 
@@ -85,7 +79,7 @@ def test_calls_that_repeat_the_numbers_of_the_initializer_s_seed_get_one_warning
 @pytest.mark.slow
 def test_the_maps_of_one_function_continue_the_numbers_and_those_of_another_get_a_warning(program, caught):
     script = program("def first(x): return random.random()\ndef second(x): return random.random()")
-    with pymw.Executor(1, initializer=random.seed, initargs=(42,), interface=keeping()) as executor:
+    with pymw.Executor(1, initializer=random.seed, initargs=(42,), interface="generic") as executor:
         values = [value for _ in range(2) for value in executor.map(script.first, range(2))]
         expected = random.Random(42)
         assert (values, messages(caught)) == ([expected.random() for _ in range(4)], [])
@@ -237,7 +231,7 @@ def test_tasks_have_the_initargs_of_the_pool_s_creation(program):
 def test_the_initializer_does_not_run_again_for_a_call_that_gets_one_of_its_arguments(program):
     script = program(CONFIGURED.replace("SHARED[", "{}["))
     settings = {"rate": [1]}
-    with pymw.Pool(1, script.init, (settings, {}), interface=keeping()) as pool:
+    with pymw.Pool(1, script.init, (settings, {}), interface="generic") as pool:
         assert pool.map(script.count_runs, [settings] * 3) == [1, 1, 1]
 
 

@@ -23,14 +23,8 @@ SOON = 120
 
 @pytest.fixture(scope="module")
 def master():
-    with pymw.Master(combining(), keep_process=True, outputs=False) as opened:
+    with pymw.Master("generic", keep_process=True, outputs=False) as opened:
         yield opened
-
-
-def combining():
-    interface = pymw.GenericInterface(1)
-    interface.job_seconds = 1
-    return interface
 
 
 def pid_of(master, *action):
@@ -49,14 +43,16 @@ def test_only_calls_that_may_share_a_job_share_a_process_by_default():
     def processes(master, **options):
         return {pid for _ in range(2) for pid in master.map(other, range(2), timeout=SOON, **options)}
 
-    with pymw.Master(combining()) as master:
+    with pymw.Master("generic") as master:
         assert len(processes(master)) == 1
         assert len(processes(master, chunksize=2)) == 2
         assert len(processes(master.options(timeout=SOON))) == 4
         assert len(processes(master.options(keep_process=False))) >= 2
         assert len(processes(master.options(keep_process=True, fresh=True))) == 4
         assert len({master.submit(other).result(SOON) for _ in range(2)}) == 2
-    with pymw.Master("generic") as master:
+    interface = pymw.GenericInterface()
+    interface.job_seconds = 0
+    with pymw.Master(interface) as master:
         assert len(processes(master)) == 4
 
 
@@ -66,7 +62,7 @@ def test_only_calls_that_may_share_a_job_share_a_process_by_default():
 )
 def test_an_initializer_runs_once_for_several_maps_and_its_files_remain(tmp_path, options, is_kept):
     log = tmp_path / "log"
-    with pymw.Pool(1, kept_tasks.prepare, (str(log),), interface=combining(), **options) as pool:
+    with pymw.Pool(1, kept_tasks.prepare, (str(log),), interface="generic", **options) as pool:
         for _ in range(3):
             assert pool.map(kept_tasks.look_up, range(3)) == ["from the initializer"] * 3
     runs = len(log.read_text().split())
@@ -112,7 +108,7 @@ def test_a_later_job_shows_its_own_progress_and_reports(master, tmp_path):
 
 
 def test_a_process_is_paused_with_its_children_and_ends_with_its_worker():
-    with pymw.Master(combining(), keep_process=True) as master:
+    with pymw.Master("generic", keep_process=True) as master:
         pid, children = master.submit(act, "start_helpers").result(SOON)
         tree = [pid, *children]
         master.options(fresh=True).submit(other).result(SOON)
@@ -162,7 +158,7 @@ def test_a_process_that_is_not_fit_for_another_job_ends_after_this_one(master, a
 
 
 def test_a_task_may_redirect_its_output():
-    with pymw.Master(combining(), keep_process=True) as master:
+    with pymw.Master("generic", keep_process=True) as master:
         assert pid_of(master, "silence") == pid_of(master)
 
 
@@ -180,7 +176,7 @@ def test_a_later_job_can_spawn_processes(master):
 
 
 def test_each_job_s_output_files_are_whole_and_its_own(tmp_path):
-    with pymw.Master(combining(), keep_process=True, outputs="*.txt", files_to=tmp_path) as master:
+    with pymw.Master("generic", keep_process=True, outputs="*.txt", files_to=tmp_path) as master:
         futures = [master.submit(act, "write_unclosed", word) for word in ("one", "two")]
     assert [future.files["out.txt"].read_text() for future in futures] == ["one", "two"]
 
@@ -190,7 +186,7 @@ def test_a_later_job_gets_its_own_input_file_where_an_earlier_one_has_changed_it
 ):
     monkeypatch.chdir(tmp_path)
     Path("input.txt").write_text("original")
-    with pymw.Master(combining(), keep_process=True, files=True, doubts="warn") as master:
+    with pymw.Master("generic", keep_process=True, files=True, doubts="warn") as master:
         first, second = (
             master.submit(kept_tasks.read_and_change, "input.txt").result(SOON) for _ in range(2)
         )

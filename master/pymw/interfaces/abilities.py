@@ -324,6 +324,11 @@ class OutlivesProgram(ABC):
     run_leftovers: Leftovers | None = None
     """Set before `open` if there is a run."""
 
+    @property
+    def adopts(self) -> bool:
+        """Whether its work outlives the program, so that `adopt` may find some."""
+        return type(self).adopt is not OutlivesProgram.adopt
+
     def adopt(self, tasks: list[tuple[Task, str]]) -> list[Task]:
         """Take over unfinished tasks that an earlier program of the same run started.
 

@@ -1,8 +1,8 @@
 """The generic interface: each task in the worker that volunteers run, on this computer.
 
 A task that works here works on a volunteer's computer, since it is the same worker, with the same files.
-There is one resident worker for each task that may run at once (pymw_worker's --serve); it starts a process
-for each task.
+There is one resident worker for each task that may run at once (pymw_worker's --serve). As for volunteers,
+the packer combines the calls of a map into jobs, which may share a process; other tasks get a new one each.
 """
 
 from __future__ import annotations
@@ -34,6 +34,7 @@ from pymw.interfaces.base import Interface, Listener, Task
 from pymw.interfaces.cards import MAX_OVERTAKEN, LocalCards
 from pymw.interfaces.held_tasks import HeldTasks
 from pymw.interfaces.kept_processes import may_keep_process
+from pymw.interfaces.packing.job import calls_of, wish_of
 from pymw.interfaces.resident_worker import ResidentWorker
 from pymw.interfaces.volunteer_check import VolunteerCheck
 from pymw.programs.bundles import runtime_limits
@@ -50,6 +51,7 @@ from pymw.tasks.ending import Ending
 from pymw.tasks.options import Options
 
 _STOPPING = 10.0  # seconds; the worker first asks the task to end
+_JOB_VALUES = 64 << 20  # bytes that a job with several calls should return at most: they are all in memory
 _WARM = frozenset(names.WARM_LIBRARIES)
 _PROGRAM = "generic"  # its name in the arguments: our workers serve no other one
 
@@ -104,6 +106,9 @@ class GenericInterface(Interface):
 
     kind_with_bundles = Interfaces.GENERIC
     has_runtimes = shares_arguments = completes_calls = True
+    # Short, because a job's values arrive together. That is still a hundred times as long as its start.
+    job_seconds: float = 1.0
+    """The longest run time in seconds that is planned for a job with calls of a map."""
 
     def __init__(
         self,
@@ -192,6 +197,13 @@ class GenericInterface(Interface):
     def room(self) -> int:
         """Return the number of idle workers."""
         return max(0, len(self._idle) - max(0, len(self._waiting) - MAX_OVERTAKEN))
+
+    def known_processors(self) -> int:
+        return self._number
+
+    def job_limits(self, options: Options) -> tuple[float, int]:
+        """Leave no time for a second call if calls have effects: a crash repeats a job's finished calls."""
+        return (0.0 if options.has_effects else self.job_seconds), _JOB_VALUES
 
     def check(self, task: Task) -> None:
         """Raise InterfaceError if the task can never get its packages, and FunctionError for its modules."""
@@ -419,11 +431,14 @@ class GenericInterface(Interface):
         it pays only for a function that uses such a library, and that the worker runs again.
         """
         assert task.bundle is not None
-        if task.options.runtime or task.options.gpu or may_keep_process(task, bool(self.job_seconds)):
+        if task.options.runtime or task.options.gpu or self._may_keep_process(task):
             return False
         in_arguments = any(name.encode() in (task.call or b"") for name in _WARM)
         uses_library = in_arguments or not _WARM.isdisjoint(task.bundle.speaks_of | task.bundle.modules)
         return uses_library and self._last_functions.get(number) == task.work.name
+
+    def _may_keep_process(self, task: Task) -> bool:
+        return may_keep_process(task, combines_calls=self.packer is not None)
 
     def _path_options(self) -> list[str]:
         """Return the option for the folders that the program has added: the worker ignores PYTHONPATH."""
@@ -442,9 +457,9 @@ class GenericInterface(Interface):
             options.append(f"--data={name}={path}")
         for_worker = task.options.for_worker(
             live=arguments.Live(output=task.options.live_output),
-            keep=_PROGRAM if may_keep_process(task, bool(self.job_seconds)) else "",
+            keep=_PROGRAM if self._may_keep_process(task) else "",
             map_name=task.work.map_name,
-            wish=task.options.wish([task.checkpoints]),
+            wish=wish_of(task),
             isolation=self._isolation(task),
         )
         digest = self._written[code.unbound_digest].digest
@@ -457,7 +472,7 @@ class GenericInterface(Interface):
         if task.bundle is None or not _has_layers(task.options):
             return None
         with self._planning:
-            return self._environments.isolation(task.bundle, task.options, [task])
+            return self._environments.isolation(task.bundle, task.options, calls_of(task))
 
     def _write_blobs(self, of_task: list[BlobFile], number: int) -> list[str]:
         """Write the large data of a worker's next task, in place of its last one's; return its options."""

@@ -107,7 +107,7 @@ class RunDispatcher(Dispatcher):
 
         Output files go into the run's folder, or into one with its name in `files_to`.
         """
-        self._adopts = type(interface).adopt is not Interface.adopt
+        self._adopts = interface.adopts
         self._store = Store(run_folder.find(run), self._adopts, self.is_program)
         self._is_leaving = self._has_retries = False
         self._promise = promise.Promise(self._store, self._bind)

@@ -263,8 +263,8 @@ class Differences:
         self, task: Task, end: Ending, error: BaseException | None, report: FileReport, lacking: list[Path]
     ) -> None:
         missed = report.missed
-        may_share_job = self._workers.on_volunteers and (task.work.shares_jobs or task.options.keep_process)
-        if not missed and may_share_job:
+        may_share_job = task.work.shares_jobs or task.options.keep_process
+        if not missed and may_share_job and self._workers.have_own_folders:
             missed = self._missed.get(task.work, [])  # only the first call of a job gets its report
         missed = [name for name in missed if not file_watch.is_absolute(name) or Path(name) in lacking]
         missed = missed[: file_watch.MAX_MISSED] + [str(path) for path in lacking if not path.is_absolute()]

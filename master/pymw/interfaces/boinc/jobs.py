@@ -39,7 +39,7 @@ from pymw.interfaces.boinc.release_check import ReleaseCheck
 from pymw.interfaces.boinc.staged_files import MOST_IDLE, StagedFiles
 from pymw.interfaces.boinc.wide_computers import WideComputers
 from pymw.interfaces.kept_processes import may_keep_process
-from pymw.interfaces.packing.job import PackedJob, calls_of
+from pymw.interfaces.packing.job import PackedJob, calls_of, wish_of
 from pymw.interfaces.preparation import Preparation, Uploads
 from pymw.programs.bundles import runtime_limits
 from pymw.programs.code_bundle import CodeBundle
@@ -371,7 +371,7 @@ class JobMaker:
             most=most_files,
             keep=batch_of(name) if self._may_keep_process(task, demand) else "",
             map_name=task.work.map_name,
-            wish=shared_disk.wish(task, data_names, has_run=not self.is_transient),
+            wish=wish_of(task, data_names, has_run=not self.is_transient),
             isolation=self.environments.isolation(bundle, task.options, calls_of(task)),
         )
         return Job(

@@ -1,4 +1,4 @@
-"""Combines calls of a map into jobs, for interfaces where starting a job costs seconds.
+"""Combines calls of a map into jobs, for interfaces where starting a job costs time.
 
 packer.py   chooses the calls of each job; start reading here
 dealing.py  takes them from different parts of a map

@@ -73,7 +73,7 @@ class Limits:
     """What an interface allows for jobs with several calls.
 
     Attributes:
-        seconds: The longest run time to plan.
+        seconds: The longest run time to plan; 0 if each job must have one call.
         processors: How many work for this program.
         max_result, max_input: The maximum bytes of a job's value and of its arguments; 0 for unlimited.
         turn: The seconds after which a processor should be free for other programs.
@@ -131,8 +131,9 @@ class Sizes:
         timed_jobs, timed_calls: How many jobs have ended with a value, and their calls.
     """
 
-    def __init__(self, may_stop: bool = False) -> None:
-        self.cost = USUAL_COST
+    def __init__(self, may_stop: bool = False, job_seconds: float = math.inf) -> None:
+        """Guess a cost with which the first jobs give their calls back after `job_seconds` at the latest."""
+        self.cost = min(USUAL_COST, job_seconds / _PATIENCE)
         self.has_failed = False
         self.has_had_guest = False
         self.may_stop = may_stop
@@ -158,7 +159,8 @@ class Sizes:
         pace, processors = self.pace, limits.processors
         if not pace.seconds:
             parts = max(_FIRST_PARTS, _PARTS * processors)
-            return max(1, min(_MAX_FIRST_CALLS, waiting // parts)) if self.may_stop else 1
+            may_be_several = self.may_stop and limits.seconds > 0
+            return max(1, min(_MAX_FIRST_CALLS, waiting // parts)) if may_be_several else 1
         share = math.ceil(waiting / (_PARTS * processors))
         worthwhile = min(pace.calls_in(_WORTHWHILE * self.cost), math.ceil(unfinished / processors))
         return min(max(share, worthwhile), self.largest(limits))

@@ -7,6 +7,7 @@ from contextlib import suppress
 from typing import Any
 
 from pymw_worker.formats import details
+from pymw_worker.formats.shared_disk import Wish
 from pymw_worker.pickling import values
 
 from pymw.files import parcels
@@ -21,6 +22,7 @@ from pymw.programs.bundles.several_calls import SeveralCalls, is_failure, pack_s
 from pymw.results import grouped_calls
 from pymw.tasks import ending
 from pymw.tasks.ending import Ending
+from pymw.tasks.shared_disk import new_identifier
 
 
 class GroupJob(Future[Any]):
@@ -168,6 +170,18 @@ class PackedJob(GroupJob):
 def calls_of(job: Task) -> list[Task]:
     """Return the tasks whose calls a job makes; a single task is its own job."""
     return list(job.tasks.values()) if isinstance(job, GroupJob) else [job]
+
+
+def wish_of(job: Task, data_names: Sequence[str] = (), has_run: bool = False) -> Wish | None:
+    """Return what the worker must know of a job with the option shared_disk; None for other jobs."""
+    if job.options.place is None:
+        return None
+    calls = dict(job.tasks) if isinstance(job, GroupJob) else {0: job}
+    # A call that was cancelled meanwhile is still made, and must not find another one's state.
+    identifiers = [new_identifier() for _ in range(max(calls, default=0) + 1)]
+    for position, call in calls.items():
+        identifiers[position] = call.checkpoints
+    return job.options.wish(identifiers, data_names, has_run)
 
 
 def comparing(agree: Callable[[Any, Any], bool], task: Task) -> Callable[[Any, Any], bool]:

@@ -1,4 +1,4 @@
-"""Combines calls of a map into jobs, between a master and an interface where starting a job costs seconds.
+"""Combines calls of a map into jobs, between a master and an interface where starting a job costs time.
 
 The master sees a separate task for each call. So each one fails, is cancelled, counted, retried and saved in
 a run separately. calls_per_job.py decides how many calls a job gets, and job_table.py records where each is.
@@ -21,6 +21,7 @@ import time
 import weakref
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import replace
+from operator import itemgetter
 from typing import Any
 
 from pymw_packager.layers.plan import Plan
@@ -63,6 +64,9 @@ _CANCELLED_EFFECTS = (
     "calls: if a later map has repeated them, they may overwrite its files, so map them once more afterwards"
 )
 
+_Turn = tuple[float, float]
+_LAST: _Turn = math.inf, math.inf
+
 log = logging.getLogger("pymw")
 
 
@@ -77,7 +81,7 @@ class Packer(Interface):
         """Wrap the interface that runs the jobs. With `to_keep`, each value is needed as bytes, for a run."""
         self._interface = interface
         self._to_keep = to_keep
-        self._outlives = to_keep and type(interface).adopt is not Interface.adopt
+        self._outlives = to_keep and interface.adopts
         self.must_start_early = interface.must_start_early
         self.origin = interface.origin
         self.preparation = interface.preparation
@@ -97,6 +101,14 @@ class Packer(Interface):
         self._recalls = Recalls(interface, self._wait_again)
 
     # Called by the master.
+
+    @property
+    def adopts(self) -> bool:
+        return self._interface.adopts
+
+    @property
+    def width(self) -> int:  # type: ignore[override]
+        return self._interface.width
 
     def open(self, listener: Listener) -> None:
         super().open(listener)
@@ -132,6 +144,8 @@ class Packer(Interface):
 
     def adopt(self, tasks: list[tuple[Task, str]]) -> list[Task]:
         """Find jobs of an earlier program again, including those with several calls."""
+        if not self.adopts:
+            return []
         calls_by_job, packed = _by_job(tasks)
         with self._lock:
             jobs = [self._adopt(name, calls, name in packed) for name, calls in calls_by_job.items()]
@@ -468,7 +482,7 @@ class Packer(Interface):
     def _sizes_of(self, digest: str, may_stop: bool) -> Sizes:
         """Return what is known of a code bundle's calls: a program may map one function again and again."""
         key = digest, may_stop
-        sizes = self._sizes.get(key) or Sizes(may_stop)
+        sizes = self._sizes.get(key) or Sizes(may_stop, self._interface.job_seconds)
         self._sizes.put(key, sizes)
         return sizes
 
@@ -529,16 +543,18 @@ class Packer(Interface):
         if is_in_portions:
             room = PORTION
         ready, filling_seconds = self._waiting_groups()
-        room -= self._send_single(room)
-        for group in ready:
+        for turn, group in ready:
+            # A project gets all jobs at once and orders them itself. Own workers run them as they come.
+            room -= self._send_single(room, turn if self.width else _LAST)
             room -= self._send_group(group, room)
+        room -= self._send_single(room, _LAST)
         if filling_seconds:
             time.sleep(filling_seconds)
             return True
         return is_in_portions and not room
 
-    def _waiting_groups(self) -> tuple[list[Group], float]:
-        """Without the lock: return the groups whose calls can get jobs now, the most urgent first.
+    def _waiting_groups(self) -> tuple[list[tuple[_Turn, Group]], float]:
+        """Without the lock: return the groups whose calls can get jobs now, with their turns, in that order.
 
         Also return the shortest time for which one of the others still waits for more calls; 0 without any.
         """
@@ -547,20 +563,21 @@ class Packer(Interface):
             for group in self._groups.current():
                 if not group.lane.waiting:
                     continue
-                if seconds := group.filling_seconds():
+                # For own workers, calls gather while these are busy.
+                if not self.width and (seconds := group.filling_seconds()):
                     waits.append(seconds)
                 else:
-                    ready.append(group)
-        return sorted(ready, key=_urgency), min(waits, default=0.0)
+                    ready.append((_turn(next(iter(group.lane.waiting))), group))
+        return sorted(ready, key=itemgetter(0)), min(waits, default=0.0)
 
-    def _send_single(self, room: int) -> int:
-        """Without the lock: start at most `room` tasks that need separate jobs; return their number."""
+    def _send_single(self, room: int, last: _Turn) -> int:
+        """Without the lock: give at most `room` tasks their own jobs, up to a turn; return their number."""
         jobs = []
         with self._lock:
-            for task in heapq.nsmallest(room, self._own_jobs.waiting, key=_urgency):
+            for task in heapq.nsmallest(room, self._own_jobs.waiting, key=_turn):
                 if task.done():
                     self._table.remove(task)
-                else:
+                elif _turn(task) <= last:
                     jobs.append(Job.own(task))
                     self._table.enter(jobs[-1])
         self._start(jobs)
@@ -725,8 +742,9 @@ def _possibly_begun(job: PackedJob, end: Ending) -> Iterator[Task]:
             return
 
 
-def _urgency(waiting: Task | Group) -> float:
-    return -waiting.options.priority
+def _turn(task: Task) -> _Turn:
+    """Return the key by which waiting tasks get jobs: the most urgent first, and of those the oldest."""
+    return -task.options.priority, task.submitted
 
 
 def _complete(job: Job) -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import threading
 import weakref
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from os import PathLike
 from pathlib import Path
 from typing import Any, overload
@@ -24,6 +24,11 @@ _TASKS = """
 SELECT number, name, state, attempts, submitted, started, finished, elapsed, worker, function
 FROM {tasks} JOIN functions ON functions.id = function ORDER BY number
 """
+_CONTENTS = """
+SELECT number, arguments, status, log, data FROM tasks LEFT JOIN endings ON endings.task = number
+WHERE number IN ({numbers})
+"""
+_AT_ONCE = 200  # tasks of one query: a long one would prevent the database from truncating its log
 
 _TRUSTED = "pymw.load_run(..., trusted=True) reads all values, if only your own computers have returned them"
 
@@ -168,27 +173,46 @@ class Run(Sequence[KeptTask]):
         import pandas  # type: ignore[import-untyped]  # noqa: PLC0415  the user's own
 
         rows = []
-        for task in self._tasks:
-            given = {f"arg{position}": value for position, value in enumerate(task.args, 1)} | task.kwargs
-            value, error = self.outcome(task.number)
+        for task, data, end in self._contents():
+            args, kwargs = self._arguments_in(data)
+            given = {f"arg{position}": value for position, value in enumerate(args, 1)} | kwargs
+            value, error = self._outcome_of(task.number, end)
             facts = {
                 "value": value,
                 "error": None if error is None else f"{type(error).__name__}: {error}",
                 "state": task.state,
                 "function": task.function,
-                "stdout": task.stdout,
-                "host": task.log.get("host"),
+                "stdout": end.stdout,
+                "host": end.facts.get("host"),
                 "elapsed": task.elapsed,
-                "finished": pandas.to_datetime(task.finished, unit="s", utc=True),
+                "finished": task.finished,
             }
             rows.append({f"{name}_" if name in facts else name: each for name, each in given.items()} | facts)
-        return pandas.DataFrame(rows, index=pandas.Index([task.number for task in self._tasks], name="task"))
+        frame = pandas.DataFrame(rows, index=pandas.Index([task.number for task in self._tasks], name="task"))
+        if rows:
+            frame["finished"] = pandas.to_datetime(frame["finished"].astype(float), unit="s", utc=True)
+        return frame
+
+    def _contents(self) -> Iterator[tuple[KeptTask, bytes, Ending]]:
+        """Yield each task with its pickled arguments and its ending. Raises RunError."""
+        for start in range(0, len(self._tasks), _AT_ONCE):
+            tasks = self._tasks[start : start + _AT_ONCE]
+            query = _CONTENTS.format(numbers=", ".join(str(task.number) for task in tasks))
+            with self._lock, error_context(self.folder, "read"):
+                rows = {number: columns for number, *columns in self._connection.execute(query)}
+            for task in tasks:
+                # A program that has started since may have removed an unfinished task.
+                data, *of_ending = rows.pop(task.number, (b"", None))
+                yield task, data, _ending_in(of_ending)
 
     # Called by tasks.
 
     def arguments(self, number: int) -> tuple[Sequence[Any], dict[str, Any]]:
         """Return a task's arguments, with stand-ins for objects that are not plain data."""
         (data,) = self._row("SELECT arguments FROM tasks WHERE number = ?", number) or (b"",)
+        return self._arguments_in(data)
+
+    def _arguments_in(self, data: bytes) -> tuple[Sequence[Any], dict[str, Any]]:
         for read in (self._read, json_values.load):
             try:
                 args, kwargs = read(parcels.plain(data))
@@ -200,7 +224,9 @@ class Run(Sequence[KeptTask]):
 
     def outcome(self, number: int) -> tuple[Any, BaseException | None]:
         """Return a task's value and its exception."""
-        end = self.ending(number)
+        return self._outcome_of(number, self.ending(number))
+
+    def _outcome_of(self, number: int, end: Ending) -> tuple[Any, BaseException | None]:
         if end.status == ending.LOST and not end.message:
             return None, None
         if end.status == ending.UNREAD:  # its program could not read it, but this one may
@@ -222,8 +248,7 @@ class Run(Sequence[KeptTask]):
         """Return how a task ended; an empty Ending if it has not."""
         last, end = self._last
         if last != number:
-            row = self._row("SELECT status, log, data FROM endings WHERE task = ?", number)
-            end = Ending(ending.LOST) if row is None else store.ending_from_row(*row)
+            end = _ending_in(self._row("SELECT status, log, data FROM endings WHERE task = ?", number))
             record.find_files(end, self.folder)
             self._last = number, end
         return end
@@ -231,6 +256,11 @@ class Run(Sequence[KeptTask]):
     def _row(self, query: str, number: int) -> Any:
         with self._lock, error_context(self.folder, "read"):
             return self._connection.execute(query, (number,)).fetchone()
+
+
+def _ending_in(row: Sequence[Any] | None) -> Ending:
+    """Return the Ending with a row's status, log and data; an empty one if the task has not ended."""
+    return Ending(ending.LOST) if row is None or row[0] is None else store.ending_from_row(*row)
 
 
 def load_run(

@@ -12,6 +12,7 @@ import pytest
 from pymw.runs import again, store
 from pymw_server.embedded.project import Project
 
+from tests.master.inline import Inline
 from tests.master.runs.command import pymw as command
 
 pytestmark = pytest.mark.slow
@@ -57,6 +58,22 @@ def test_a_loaded_run_is_a_table(kept: Path) -> None:
     assert list(table["arg1"]) == [0, 1, 2, 3, 4] and set(table["label"]) == {"new"}
     assert list(table["value"])[:3] == [0, 1, 4]
     assert table.loc[4, "state"] == "failed" and table.loc[4, "error"].startswith("ValueError: there is no")
+
+
+def test_a_long_table_has_what_each_task_has(run: Path) -> None:
+    pytest.importorskip("pandas")
+    with pymw.Master(Inline(), run=run) as master:
+        list(master.map(divmod, range(450), [0, 1, 2] * 150, errors="return"))
+    with contextlib.closing(sqlite3.connect(run / "run.sqlite")) as database, database:
+        database.execute("DELETE FROM endings WHERE task = 300")
+        database.execute(f"UPDATE tasks SET state = {store.WAITING}, finished = NULL WHERE number = 300")
+    tasks = pymw.load_run(run)
+    table = tasks.to_pandas()
+    assert len(table) == 450 and list(table.index[table["finished"].isna()]) == [300]
+    for task, row in zip(tasks, table.itertuples(), strict=True):
+        assert (row.Index, row.arg1, row.arg2, row.value) == (task.number, *task.args, task.value)
+        assert isinstance(row.error, str) == (task.exception is not None)
+        assert task.finished is None or abs(row.finished.timestamp() - task.finished) < 1e-3
 
 
 def test_nothing_that_a_run_holds_is_run_unless_it_is_trusted(run: Path) -> None:

@@ -1,8 +1,10 @@
 """`pymw`: the command line. Shows runs, their progress and results, and manages BOINC projects."""
 
 import argparse
+import gc
 import sys
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, nullcontext
 from importlib import import_module
 
 from pymw_packager import command, suggestions
@@ -69,11 +71,26 @@ values; 2 an error; 130 interrupted"""
 def main(arguments: Sequence[str] | None = None) -> int:
     """Run the command and return its exit status."""
     words = sys.argv[1:] if arguments is None else arguments
-    parser = _parser(words[0] if words else "")
+    with _without_collecting() if arguments is None else nullcontext():  # otherwise the process is not ours
+        parser = _parser(words[0] if words else "")
     _check_command(parser, words)
     options = parser.parse_args(words)
     with named_mirror.exported(options):
         return command.run("pymw", lambda: int(options.command(options)), (PyMWError, PackagerError))
+
+
+@contextmanager
+def _without_collecting() -> Iterator[None]:
+    """Keep the garbage collector away from the modules that the block imports, also at the program's end.
+
+    They are no garbage, and looking through them again and again takes a tenth of a short command's time.
+    """
+    gc.disable()
+    try:
+        yield
+    finally:
+        gc.freeze()
+        gc.enable()
 
 
 def _check_command(parser: argparse.ArgumentParser, words: Sequence[str]) -> None:

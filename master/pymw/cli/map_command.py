@@ -20,9 +20,9 @@ from pymw_worker.gpu.cards import TITLES
 from pymw_worker.wrappers.command import EXACT
 
 from pymw.cli import map_arguments, map_columns, map_shell
+from pymw.cli.interface_options import add_interface_to, chosen
 from pymw.cli.map_inputs import Inputs
 from pymw.cli.map_output import Printer
-from pymw.cli.retry import add_interface_to, chosen
 from pymw.dispatching.width import Width
 from pymw.errors import ArgumentError
 from pymw.files import parcels

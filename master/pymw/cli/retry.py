@@ -8,6 +8,7 @@ from typing import Any
 from pymw_packager.command import FAULTY, OK
 from pymw_packager.plurals import counted
 
+from pymw.cli.interface_options import add_interface_to, chosen
 from pymw.runs import again, run_folder
 
 RETRY = """\
@@ -26,29 +27,6 @@ def add_to(commands: Any) -> None:
     for subparser in (cancel, retry):
         subparser.add_argument("run", metavar="RUN", help="the run's name, or its directory")
         add_interface_to(subparser)
-
-
-def add_interface_to(parser: argparse.ArgumentParser) -> None:
-    """Add the options that choose where tasks run."""
-    parser.add_argument(
-        "-i", "--interface", choices=["multicore", "generic", "mpi", "boinc"], help="where tasks run"
-    )
-    parser.add_argument(
-        "-p", "--project", metavar="DIR", help="the directory or URL of a BOINC project; implies -i boinc"
-    )
-    parser.add_argument(
-        "-n", "--workers", metavar="N", type=int, help="how many tasks run at once; not for -i boinc"
-    )
-
-
-def chosen(options: argparse.Namespace) -> dict[str, Any]:
-    """Return the arguments of registry.named for these options."""
-    arguments = {
-        "name": options.interface or ("boinc" if options.project else None),
-        "project_home": options.project,
-        "num_workers": options.workers,
-    }
-    return {name: value for name, value in arguments.items() if value is not None}
 
 
 def _cancel(options: argparse.Namespace) -> int:

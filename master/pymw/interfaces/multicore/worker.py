@@ -107,6 +107,10 @@ class TaskTimes:
         """Return the maximum number of tasks in a batch: not many more than in the last one."""
         return min(_MAX_BATCH, self._batches.most)
 
+    def note_batch(self, tasks: int) -> None:
+        """Let batches grow after one with this many tasks. Those that print are reported one by one."""
+        self._batches.note(max(1, tasks), 0.0)
+
     def learn(self, times: dict[str, list[float]]) -> None:
         """Learn from the seconds of tasks that have ended together, by the digest of their bundle."""
         if times:

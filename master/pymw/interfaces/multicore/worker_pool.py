@@ -263,7 +263,9 @@ class WorkerPool:
         for other in self.workers:  # there is enough memory again
             other.failures = 0
         done = worker.drop_batch()
-        for entry in done.open():
+        unfinished = done.open()
+        self.times.note_batch(len(done.entries) - len(unfinished))
+        for entry in unfinished:
             if entry.wanted:
                 self._put(entry)
         if not worker.is_worn and worker.process is not None and worker.process.has_grown():

@@ -215,7 +215,8 @@ def test_functions_that_refer_to_nothing_that_can_change_are_not_pickled_again(
 ) -> None:
     snapshots = [take_snapshot(names[name]).watch for name in ("uses_number", "uses_later")]
     monkeypatch.setattr(
-        "pymw.programs.changes.watch.Watch._digest_now", lambda *_: pytest.fail("it was pickled")
+        "pymw.programs.changes.mutable_values.MutableValues._digest_now",
+        lambda *_: pytest.fail("it was pickled"),
     )
     assert all(snapshot.is_unchanged() for snapshot in snapshots)
 

@@ -14,6 +14,7 @@ import binascii
 import collections
 import functools
 import gc
+import itertools
 import operator
 import os
 import pickle
@@ -21,7 +22,7 @@ import sys
 import types
 
 from pymw_worker.pickling import added_attributes
-from pymw_worker.task_process.elements import Elements
+from pymw_worker.task_process.elements import Elements, new_by_type
 
 # The kinds of change:
 FILLED = "filled"  # a cache has got a value
@@ -36,6 +37,9 @@ _ATOMS = frozenset([type(None), bool, int, float, complex, str, type("".encode("
 _OF_LIBRARIES = {
     "datetime": "date datetime time timedelta",
     "decimal": "Decimal",
+    "fractions": "Fraction",
+    "pathlib": "PosixPath PurePosixPath PureWindowsPath WindowsPath",
+    "uuid": "UUID",
     "numpy": "bool_ int8 int16 int32 int64 uint8 uint16 uint32 uint64 float16 float32 float64 str_",
 }
 _SENT_BY_NAME = (type, types.ModuleType, types.CodeType)
@@ -79,14 +83,16 @@ class Contents(object):
         self._room = _MAX_ROUGHLY if is_rough else None
         self._attributes = {} if is_rough else None  # see _Checksum
         self.arrays = set()
-        self._containers = []  # (name, container, its copy)
+        self._named = list(named_values)  # with the variables of closures, and added attributes
+        self._containers, self._copies = [], []
+        self._instances = []  # for each of the program's: it, its class and its dictionary
         self._plain = []  # the arguments of Elements
         self._views = []
         self._library_objects = []
         self._small_arrays = []
         self._array_type = getattr(sys.modules.get("numpy"), "ndarray", None)
         self._added = {}  # by id: an object whose pickle omits added attributes, and these attributes
-        checksum_size = self._note_all(list(named_values))
+        checksum_size = self._note_all()
         self._elements = Elements(self._plain, self._views)
         self._of_small_arrays = self._digest_of_small_arrays()
         self.size = self._elements.size + checksum_size + 10 * len(self._small_arrays)
@@ -95,8 +101,12 @@ class Contents(object):
         """Return the kinds of the changes since, given the names of the task's caches."""
         kinds = set()
         if not self._elements.are_same():
-            for name, container, copy in self._containers:
-                kinds.update(_changes_of(name, container, copy, caches))
+            names = self._names_of_caches(caches)
+            for container, copy in zip(self._containers, self._copies):
+                kinds.update(_changes_of(names.get(id(container)), container, copy, caches))
+            for obj, cls, attributes in self._instances:
+                if type(obj) is not cls or vars(obj) is not attributes:
+                    kinds.add(OVERWRITTEN)
         if self._library_objects:
             checksum = _Checksum(self._reads_large_arrays, self._attributes, False).of(self._library_objects)
             if checksum != self._checksum:
@@ -109,18 +119,37 @@ class Contents(object):
                 kinds.update(_changes_of_dictionary(None, now, before, caches))
         return kinds
 
+    def _names_of_caches(self, caches):
+        """Return by id the names that values had as variables, attributes or items, if caches have these."""
+        wanted = set(caches).union([name[: -len(KEYS)] for name in caches if name.endswith(KEYS)])
+        waiting = [(name, value) for name, value in self._named if name in wanted]
+        for name in wanted:
+            waiting.extend(
+                [(name, copy[name]) for copy in self._copies if type(copy) is dict and name in copy]
+            )
+        names = {}
+        while waiting:
+            name, value = waiting.pop()
+            if id(value) not in names:
+                names[id(value)] = name
+                if issubclass(type(value), (tuple, frozenset)):
+                    waiting.extend([(name, element) for element in value])
+                elif type(value) is types.MethodType:
+                    waiting.append((name, value.__self__))
+        return names
+
     def _digest_of_small_arrays(self):
         arrays = self._small_arrays
         contents = map(operator.methodcaller("tobytes"), arrays)  # novm
         return list(map(binascii.crc32, contents)), list(map(operator.attrgetter("shape"), arrays))
 
-    def _note_all(self, named_values):
+    def _note_all(self):
         """Note the values and the checksum of their libraries' objects; return the size of that checksum.
 
         Only pickling shows the tables inside those objects, and their attributes may lead to further ones.
         """
         seen = set()
-        self._walk(named_values, seen)
+        self._walk([value for _, value in self._named], seen)
         first_count = len(self._library_objects)
         checksum = self._note_checksum(self._library_objects)
         pickled_count = first_count
@@ -142,68 +171,74 @@ class Contents(object):
         return checksum
 
     def _note_added(self, objects):
-        """Note the added attributes of some objects, and return them with their names."""
+        """Note the added attributes of some objects, and return their values."""
         parts = []
         for obj in objects:
             attributes = _attributes_to_compare(obj)
             self._added[id(obj)] = obj, attributes
-            parts.extend(attributes.items())
+            self._named.extend(attributes.items())
+            parts.extend(attributes.values())
         return parts
 
-    def _walk(self, waiting, seen):
-        while waiting:
-            name, obj = waiting.pop()
-            if id(obj) not in seen:
-                seen.add(id(obj))
-                waiting.extend([part for part in self._note(name, obj) if type(part[1]) not in self._atoms])
+    def _walk(self, objects, seen):
+        """Note objects and their parts. A table may have millions, so each step takes all of one type."""
+        while objects:
+            groups, objects = new_by_type(objects, self._atoms, seen), []
+            for kind in groups:
+                objects.extend(self._note(kind, groups[kind]))
 
-    def _note(self, name, obj):
-        """Note one object, and return its parts with their names."""
-        kind = type(obj)
-        if kind is list and self._room is None:  # the usual cases, of which there may be millions
-            return self._note_sequence(name, obj)
-        if kind is dict and self._room is None:
-            return self._note_dictionary(name, obj)
-        if kind in self._atoms or issubclass(kind, _SENT_BY_NAME):
+    def _note(self, kind, objects):
+        """Note objects of one type, and return their parts."""
+        if issubclass(kind, _SENT_BY_NAME):
             return []
-        if kind is self._array_type and obj.nbytes <= _SMALL_ARRAY and not obj.dtype.hasobject:
-            self._small_arrays.append(obj)
+        if kind is self._array_type:
+            for array in objects:
+                is_small = array.nbytes <= _SMALL_ARRAY and not array.dtype.hasobject
+                (self._small_arrays if is_small else self._library_objects).append(array)
             return []
         if kind is types.FunctionType:
-            return self._parts_of_function(obj)
+            return _joined(map(self._parts_of_function, objects))
         if kind is types.MethodType:
-            return [(name, obj.__self__)]
+            return [method.__self__ for method in objects]
         if kind is functools.partial:
-            return [(None, part) for part in (obj.func, obj.args, obj.keywords, vars(obj))]
-        if issubclass(kind, (dict, tuple, frozenset) + _SEQUENCES) and not self._has_room_for(obj):
-            return []
+            return _joined([(each.func, each.args, each.keywords, vars(each)) for each in objects])
+        if self._room is not None and issubclass(kind, (dict, tuple, frozenset) + _SEQUENCES):
+            objects = list(filter(self._has_room_for, objects))
         is_own = kind.__module__ in self._own_modules or kind is types.SimpleNamespace  # novm
         parts = []
         # A Counter or an OrderedDict has only the attributes that the program has added.
-        if (is_own or kind in _CONTAINERS_WITH_ATTRIBUTES) and hasattr(obj, "__dict__"):
-            parts.append((None, vars(obj)))
-        parts.extend(self._note_elements(name, obj, is_own))
-        return parts
+        if (is_own or kind in _CONTAINERS_WITH_ATTRIBUTES) and kind.__dictoffset__:
+            parts.extend(map(vars, objects))
+        if is_own and parts and not issubclass(kind, (dict, tuple, frozenset) + _SEQUENCES):
+            self._instances.extend(zip(objects, itertools.repeat(kind), parts))
+            self._plain.extend(objects)
+        return parts + self._note_elements(kind, objects, is_own)
 
-    def _note_elements(self, name, obj, is_own):
-        """Note what an object holds outside its `__dict__`, and return these parts with their names."""
-        kind = type(obj)
+    def _note_elements(self, kind, objects, is_own):
+        """Note what objects of one type hold outside their `__dict__`, and return these parts."""
         if issubclass(kind, dict):
-            return self._note_dictionary(name, obj)
+            return self._note_dictionaries(kind, objects)
         if issubclass(kind, _SEQUENCES):
-            return self._note_sequence(name, obj)
+            (self._plain if kind in (list, set) else self._views).extend(objects)
+            return self._note_copies(objects, map(list, objects))
         if issubclass(kind, (tuple, frozenset)):
-            return [(name, element) for element in obj]
+            return _joined(objects)
         if kind.__name__ == "cell" or (is_own and hasattr(kind, "__slots__")):
-            return self._note_sequence(name, _Slots(obj))
+            self._plain.extend(objects)
+            return self._note_copies(objects, map(gc.get_referents, objects))
         if not (is_own and self._has_only_own_bases(kind)):
-            self._library_objects.append(obj)
+            self._library_objects.extend(objects)
         return []
+
+    def _note_copies(self, containers, copies):
+        """Note a list of the elements of each container, and return all of them."""
+        copies = list(copies)
+        self._containers.extend(containers)
+        self._copies.extend(copies)
+        return _joined(copies)
 
     def _has_room_for(self, container):
         """Return whether a container's elements may be noted; if so, they count."""
-        if self._room is None:
-            return True
         if len(container) > self._room:
             return False
         self._room -= len(container)
@@ -218,37 +253,27 @@ class Contents(object):
     def _parts_of_function(self, function):
         if "<" not in function.__qualname__ or function.__module__ not in self._own_modules:  # novm
             return []  # the state of a function with a name is in variables of its own
-        parts = list(zip(function.__code__.co_freevars, function.__closure__ or ()))
-        for part in (function.__defaults__, function.__kwdefaults__, vars(function)):  # novm
-            parts.append((None, part))
-        return parts
+        cells = list(function.__closure__ or ())
+        self._named.extend(zip(function.__code__.co_freevars, cells))
+        return cells + [function.__defaults__, function.__kwdefaults__, vars(function)]  # novm
 
-    def _note_dictionary(self, name, dictionary):
-        if type(dictionary) is dict:
-            copy = dictionary.copy()
-            self._plain.append(dictionary)
+    def _note_dictionaries(self, kind, dictionaries):
+        if kind is dict:
+            copies = list(map(dict.copy, dictionaries))
+            self._plain.extend(dictionaries)
         else:
-            base = _base_of(dictionary)
-            copy = dict(base.items(dictionary))
-            self._views += [base.keys(dictionary), base.values(dictionary)]
-        self._containers.append((name, dictionary, copy))
-        if self._atoms.issuperset(map(type, copy)):
-            return copy.items()
-        own_kinds = [kind for kind in set(map(type, copy)) if kind.__module__ in self._own_modules]
+            base = _base_of(kind)
+            copies = [dict(base.items(each)) for each in dictionaries]
+            self._views.extend(_joined([(base.keys(each), base.values(each)) for each in dictionaries]))
+        keys = self._note_copies(dictionaries, copies)
         # A key may have attributes that its hash ignores, as the node of a graph does.
-        own_keys = [(None, key) for key in copy if type(key) in own_kinds]
-        return list(copy.items()) + own_keys
+        own_kinds = set([each for each in set(map(type, keys)) if each.__module__ in self._own_modules])
+        own_keys = own_kinds and [key for key in keys if type(key) in own_kinds] or []
+        return _joined(map(dict.values, copies)) + own_keys
 
-    def _note_sequence(self, name, sequence):
-        copy = list(sequence)
-        self._containers.append((name, sequence, copy))
-        if type(sequence) in (list, set):
-            self._plain.append(sequence)
-        else:
-            self._views.append(sequence)
-        if self._atoms.issuperset(map(type, copy)):  # quick for a million numbers
-            return []
-        return [(None, element) for element in copy]
+
+def _joined(iterables):
+    return list(itertools.chain.from_iterable(iterables))  # novm
 
 
 def _loaded_atoms(own_modules):
@@ -266,19 +291,6 @@ def _has_no_attributes(kind):
     return isinstance(kind, type) and not kind.__dictoffset__
 
 
-class _Slots(object):
-    """The values in an object's slots, or in a cell, as a sequence."""
-
-    def __init__(self, obj):
-        self._obj = obj
-
-    def __iter__(self):
-        return iter(gc.get_referents(self._obj))
-
-    def __len__(self):
-        return len(gc.get_referents(self._obj))
-
-
 def _attributes_to_compare(obj):
     """Return an object's added attributes, without those that its class caches when they are read."""
     attributes = added_attributes.of(obj)
@@ -288,17 +300,18 @@ def _attributes_to_compare(obj):
     return attributes
 
 
-def _base_of(dictionary):
+def _base_of(kind):
     """Return the class that knows a dictionary's order. The methods of a subclass may have effects."""
     ordered = collections.OrderedDict  # novm
-    return ordered if issubclass(type(dictionary), ordered) else dict
+    return ordered if issubclass(kind, ordered) else dict
 
 
 def _changes_of(name, container, copy, caches):
     """Return the kinds of the changes in one container."""
     if type(copy) is dict:
-        return _changes_of_dictionary(name, dict(_base_of(container).items(container)), copy, caches)
-    if len(container) == len(copy) and all(map(operator.is_, container, copy)):
+        return _changes_of_dictionary(name, dict(_base_of(type(container)).items(container)), copy, caches)
+    now = container if issubclass(type(container), _SEQUENCES) else gc.get_referents(container)
+    if len(now) == len(copy) and all(map(operator.is_, now, copy)):
         return []
     was_empty = all([element is None for element in copy])
     # A set has no values to cache: it only tells what earlier tasks have seen.

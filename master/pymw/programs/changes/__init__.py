@@ -8,7 +8,7 @@
 
 Building a bundle for each call would be slow, so a bundle is used again while the program is unchanged. A
 value counts as unchanged only if it is the same object, and either immutable through and through
-(immutable.py) or still pickles to the same bytes (digests.py). watch.py checks that before each call, and
+(immutable.py) or still has the same contents (mutable_values.py). watch.py checks that before each call, and
 versions.py tells workers when to replace what they have. cache_clearing.py makes `cache_clear()` a change.
 
 So WEIGHTS is hashed at each `submit`. An array of 1 MiB or more on multicore is compared with its stored copy

@@ -35,7 +35,7 @@ from types import (
 from typing import Any, cast
 
 ATOMS = frozenset([type(None), bool, int, float, str, bytes])
-_WITHOUT_PARTS = ATOMS | {
+WITHOUT_PARTS = ATOMS | {
     *(complex, range, type(...), type(NotImplemented), object, CodeType, Decimal, Fraction, re.Pattern),
     *(date, timedelta, timezone),
     *(PosixPath, PurePosixPath, PureWindowsPath, WindowsPath),
@@ -57,7 +57,7 @@ def parts(value: Any) -> Iterable[Any] | None:
     frozensets are sure to keep theirs.
     """
     kind = type(value)
-    if kind in _WITHOUT_PARTS:
+    if kind in WITHOUT_PARTS:
         return ()
     if parts_of := _PARTS_BY_TYPE.get(kind):
         return parts_of(value)

@@ -7,8 +7,8 @@
     master.submit(simulate)
 
 The first kind of change is found by identity: each watched name must still mean the same object
-(bindings.py). For the second kind, all values that are not provably immutable are pickled again, and the hash
-is compared.
+(bindings.py). For the second kind, all values that are not provably immutable are compared with what they
+were (mutable_values.py).
 
 An array is such a value, so each check reads all of it. Only on multicore is a large array stored beside the
 pickle: large_data/stored_data.py then compares it with the stored copy, and the pickle names that copy.
@@ -22,11 +22,12 @@ from functools import partial
 from types import FunctionType
 from typing import Any
 
-from pymw.programs.changes import definition_fields, digests, immutable
+from pymw.programs.changes import definition_fields, immutable
 from pymw.programs.changes.bindings import Bindings
+from pymw.programs.changes.mutable_values import MutableValues
 from pymw.programs.graph.definitions import is_pickled_by_name, module_of_globals
 from pymw.programs.graph.names import names_of
-from pymw.programs.graph.pickler import GraphPickler, Replacement
+from pymw.programs.graph.pickler import Replacement
 from pymw.programs.graph.variables import Variable
 from pymw.programs.pickles import own_annotations
 from pymw.programs.pickles.cells import cell_contents
@@ -39,7 +40,7 @@ class Watch:
         self._bindings = Bindings()
         self._mutable_values: dict[Variable, Any] = {}
         self._stand_ins: dict[int, Replacement] = {}
-        self._digest_at_start: bytes | None = None
+        self._contents: MutableValues | None = None
         self._results: list[tuple[Callable[[], Any], Any]] = []
 
     def name(self, namespace: dict[str, Any], name: str) -> None:
@@ -82,7 +83,7 @@ class Watch:
         """Note how everything is now."""
         self._bindings.start()
         if self._mutable_values:
-            self._digest_at_start = self._digest_now()
+            self._contents = MutableValues(list(self._mutable_values.values()), self._stand_ins)
 
     def is_unchanged(self) -> bool:
         """Return whether it is certain that nothing has changed since `start`."""
@@ -92,8 +93,9 @@ class Watch:
         """Return the processor time that it takes to check each mutable value once."""
         seconds = {}
         for variable, value in self._mutable_values.items():
+            contents = MutableValues([value], self._stand_ins)
             started = time.thread_time()
-            _digest_of([value], self._stand_ins)
+            contents.are_unchanged()
             seconds[variable] = time.thread_time() - started
         return seconds
 
@@ -105,12 +107,9 @@ class Watch:
         return not self._results or all(function() == result for function, result in self._results)
 
     def _has_same_contents(self) -> bool:
-        if not self._mutable_values:
-            return True
-        return self._digest_at_start is not None and self._digest_now() == self._digest_at_start
-
-    def _digest_now(self) -> bytes | None:
-        return _digest_of(list(self._mutable_values.values()), self._stand_ins)
+        if self._contents is None:
+            return not self._mutable_values
+        return self._contents.are_unchanged()
 
     def _parts_of(self, obj: Any) -> Iterable[Any] | None:
         """Extend immutable.parts to the program's functions, and to what is sent by name."""
@@ -139,15 +138,3 @@ class Watch:
         for cell in function.__closure__ or ():
             parts += cell_contents(cell)
         return parts
-
-
-def _digest_of(values: list[Any], stand_ins: dict[int, Replacement]) -> bytes | None:
-    """Return what changes with the contents of some values; None if they cannot be pickled."""
-    file = digests.Hash()
-    pickler = GraphPickler(file)
-    pickler.skip(stand_ins)
-    digest = file.of(values, pickler)
-    if digest is None:
-        return None
-    # Another function of the same name has the same pickle, so the ids of the definitions count too.
-    return digest + repr(list(pickler.definitions)).encode()

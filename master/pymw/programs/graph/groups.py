@@ -30,6 +30,7 @@ from pymw.programs.large_data import shared_memory
 from pymw.programs.notices import Workers
 from pymw.programs.own_modules import imported
 from pymw.programs.own_modules.module_origin import is_own
+from pymw.programs.pickles import plain_classes
 from pymw.programs.pickles.pickled_call import PickledCall
 
 
@@ -106,11 +107,17 @@ def _connected_components(values: dict[Variable, PickledValue]) -> Iterable[_Com
 
 
 def _objects_with_identity(pickled: PickledValue) -> dict[int, Any]:
-    return {
+    # For these the type decides, which saves most of the time for a large table.
+    mutable = {list, dict, set, *filter(plain_classes.is_plain, pickled.references.types)}
+    immutable = {*ATOMS, tuple}
+    objects = {
         object_id: obj
         for object_id, obj in pickled.objects.items()
-        if type(obj) not in ATOMS and has_identity(obj, is_variable=obj is pickled.value)
+        if type(obj) in mutable or (type(obj) not in immutable and has_identity(obj, obj is pickled.value))
     }
+    if type(pickled.value) is tuple and id(pickled.value) in pickled.objects:
+        objects[id(pickled.value)] = pickled.value
+    return objects
 
 
 def _pickle_group(component: _Component, snapshot: Snapshot, workers: Workers) -> Group:

@@ -16,6 +16,9 @@ import io
 import os
 import pickle
 from collections.abc import Callable, Mapping
+from datetime import date, datetime, timedelta
+from decimal import Decimal
+from pathlib import PosixPath, WindowsPath
 from types import CellType, FunctionType, MethodType, ModuleType
 from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary, WeakSet, WeakValueDictionary
@@ -31,13 +34,15 @@ from pymw.programs.graph.definitions import (
 from pymw.programs.graph.dependencies import Dependencies, FunctionCode
 from pymw.programs.own_modules.by_value import is_by_value, is_handmade
 from pymw.programs.own_modules.module_origin import is_of_pymw, is_own
-from pymw.programs.pickles import cloudpickle_layout, own_annotations, pickling, rebuilding
+from pymw.programs.pickles import cloudpickle_layout, own_annotations, pickling, plain_classes, rebuilding
 from pymw.programs.pickles.cells import cell_contents
 from pymw.programs.pickles.pickled_call import PickledCall
 from pymw.programs.pickles.rebuilding import CACHED_FUNCTION
 from pymw.programs.pickles.reductions import with_state_setter
+from pymw.programs.settings import handles
 
 _STRONG_TYPES: dict[type, type] = {WeakKeyDictionary: dict, WeakValueDictionary: dict, WeakSet: list}
+_SMALL_VALUES = (date, datetime, timedelta, Decimal, PosixPath, WindowsPath)  # tables have many
 
 
 class Replacement(NamedTuple):
@@ -70,6 +75,7 @@ class GraphPickler(pickling.WorkerPickler):
         self._codes: dict[FunctionCode, None] = {}
         self._module_objects: set[str] = set()
         self._for_arguments = for_arguments
+        self._usual_types: dict[type, bool] = {}
 
     def dumps(self, *values: Any, replacements: Mapping[int, Replacement] | None = None) -> bytes:
         """Return one pickle that loads all values and returns the last. Raises what their own code raises.
@@ -119,6 +125,8 @@ class GraphPickler(pickling.WorkerPickler):
 
     def reducer_override(self, obj: Any) -> Any:
         kind = type(obj)
+        if kind in self.references.types and self._is_usual(kind) and not handles.reduced(obj):
+            return obj.__reduce_ex__(self._protocol)
         if self.refuses_pymw and kind is not PickledCall and is_of_pymw(str(kind.__module__)):
             raise TypeError(f"a {kind.__name__} stays on this computer")
         if kind is CellType:
@@ -138,6 +146,13 @@ class GraphPickler(pickling.WorkerPickler):
         if kind is FunctionType and (module_name := module_of_globals(obj)) is not None:
             return self._reduce_function(obj, module_name)
         return super().reducer_override(obj if self.trim is None else self.trim(obj))
+
+    def _is_usual(self, kind: type) -> bool:
+        """Return whether only the first instance of a class needs our reducers, which note its type."""
+        if kind not in self._usual_types:
+            is_plain = kind in _SMALL_VALUES or plain_classes.is_plain(kind)
+            self._usual_types[kind] = is_plain and self.has_usual_reduction(kind)
+        return self._usual_types[kind]
 
     def _reduce_cell(self, cell: CellType) -> Any:
         """Pickle a cell as an object, unlike cloudpickle, so that closures which share it still do."""

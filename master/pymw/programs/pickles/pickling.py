@@ -274,6 +274,11 @@ class ProgramPickler(cloudpickle.Pickler):  # type: ignore[misc]
             return precise_numbers.completed(reduction)
         return self._added_attributes.completed(obj, reduction) if kind in self._omitting_types else reduction
 
+    def has_usual_reduction(self, kind: type) -> bool:
+        """Return whether an instance of a class has got just what its `__reduce_ex__` returns."""
+        is_completed = kind in self._omitting_types or kind in self._rounded_types
+        return kind in self._reducers and self._reducers[kind] is None and not is_completed
+
     def _reduce_pipe(self, connection: Any) -> Any:
         """Return how to pickle the end of a pipe; the number of its descriptor means nothing elsewhere."""
         is_argument_on_multicore = not self.remakes_locks and self._large_data is not None

@@ -1,0 +1,78 @@
+"""Tells whether values that can change in place still would have the same pickle.
+
+    STARS = [Star(n, numpy.zeros(3)) for n in range(20000)]
+
+The list, each Star and its attributes are compared by identity, in bulk: that is many times quicker than a
+pickle. What they lead to and this module cannot look into, such as the arrays, is pickled and hashed.
+"""
+
+from __future__ import annotations
+
+import copyreg
+import gc
+from collections import Counter, defaultdict
+from typing import Any
+
+from pymw_worker.task_process.elements import Elements, new_by_type
+
+from pymw.programs.changes import digests, immutable
+from pymw.programs.graph.pickler import GraphPickler, Replacement
+from pymw.programs.pickles import plain_classes
+from pymw.programs.settings import handles
+
+_MUTABLE = (list, dict, set, defaultdict, Counter)
+_IMMUTABLE = (tuple, frozenset)
+
+
+class MutableValues:
+    """The contents of some values at one moment, except for the parts that have stand-ins."""
+
+    def __init__(self, values: list[Any], stand_ins: dict[int, Replacement]) -> None:
+        self._stand_ins = stand_ins
+        self._containers: list[Any] = []
+        self._classes: set[type] = set()  # those of the containers that `copyreg.pickle` could change
+        self._others: list[Any] = []
+        seen = set(stand_ins)
+        while values:
+            groups = new_by_type(values, immutable.WITHOUT_PARTS, seen)
+            values = [part for kind, objects in groups.items() for part in self._add(kind, objects)]
+        self._elements = Elements(self._containers, [])
+        self._digest = self._digest_now()
+
+    def _add(self, kind: type, objects: list[Any]) -> list[Any]:
+        """Add objects of one type, and return their parts."""
+        if kind in _IMMUTABLE:
+            return gc.get_referents(*objects)
+        is_plain = kind in _MUTABLE or (
+            plain_classes.is_plain(kind) and not any(map(handles.reduced, objects))
+        )
+        if not is_plain or kind in copyreg.dispatch_table:
+            self._others += [obj for obj in objects if immutable.parts(obj) != ()]
+            return []
+        self._classes.add(kind)
+        # This comes first, because it changes what the collector lists.
+        dictionaries = list(map(vars, objects)) if kind.__dictoffset__ else []
+        self._containers += objects
+        return gc.get_referents(*objects) + dictionaries
+
+    def are_unchanged(self) -> bool:
+        """Return whether it is certain that nothing has changed since."""
+        if self._digest is None or not self._classes.isdisjoint(copyreg.dispatch_table):
+            return False
+        try:
+            return self._elements.are_same() and self._digest_now() == self._digest
+        except RuntimeError:  # another thread is adding a key
+            return False
+
+    def _digest_now(self) -> bytes | None:
+        """Return what changes with the contents of the other objects; None if they cannot be pickled."""
+        if not self._others:
+            return b""
+        file = digests.Hash()
+        pickler = GraphPickler(file)
+        pickler.skip(self._stand_ins)
+        digest = file.of(self._others, pickler)
+        if digest is None:
+            return None
+        # Another function of the same name has the same pickle, so the ids of the definitions count too.
+        return digest + repr(list(pickler.definitions)).encode()

@@ -1,5 +1,7 @@
 """Programs of a scientist on Windows: each function is one, for a CPython for Windows."""
 
+import collections
+import functools
 import multiprocessing
 import os
 import shutil
@@ -115,6 +117,42 @@ def executor() -> None:
     with pymw.Executor(1, initializer=int, initargs=("x",)) as pool:
         print("broken:", isinstance(pool.submit(abs, 1).exception(), BrokenExecutor))
     pymw.Executor(1).submit(print, "the end waits")
+
+
+class Slow(complex):
+    """Takes long to compare, so that calls share a comparison however busy the computer is."""
+
+    def __reduce_ex__(self, protocol):  # type: ignore[no-untyped-def]
+        time.sleep(0.05)
+        return Slow, ()
+
+
+LINKS = collections.defaultdict(list, {n: [Slow()] if n == 0 else [n] for n in range(1000)})
+
+
+def follow(n, kind):  # type: ignore[no-untyped-def]
+    """Change a large variable in one call. Return its size, and whether any call has begun twice."""
+    begun = vars(sys).setdefault(f"begun with {kind}", [])
+    begun.append(n)
+    size, end = len(LINKS), time.time() + 1.1
+    if n == 0 and kind == "file":
+        vars(sys)["log"] = Path("log").open("w")  # noqa: SIM115
+    if n == 3:
+        LINKS[-1]
+    while n == 5 and kind == "long" and time.time() < end:
+        pass
+    if n == 7 and kind == "file":
+        vars(sys).pop("log").close()
+    return size, len(begun) > len(set(begun))
+
+
+def repeated() -> None:
+    """Print for each kind of calls their sizes, and whether some were repeated."""
+    for interface in ("multicore", "generic"):
+        with pymw.Master(interface, max_workers=1, progress=False, outputs=False) as master:
+            for kind in ("short", "long", "file"):
+                pairs = list(master.map(functools.partial(follow, kind=kind), range(8), chunksize=8))
+                print(interface, kind, {size for size, _ in pairs}, pairs[-1][1])
 
 
 def compress() -> None:

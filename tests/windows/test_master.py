@@ -49,6 +49,12 @@ def test_programs_use_all_cores_and_commands_show_their_runs(computer: Scientist
     assert json.loads((computer.folder / "λ.jsonl").read_text(encoding="utf-8"))["value"] == 3
 
 
+def test_short_calls_share_a_comparison_unless_a_file_is_open(computer: Scientist) -> None:
+    kinds = ("short {1000} True", "long {1000} True", "file {1000} False")
+    expected = [f"{interface} {kind}" for interface in ("multicore", "generic") for kind in kinds]
+    assert computer.run("python", "programs.py", "repeated").splitlines() == expected
+
+
 def test_windows_own_checks_of_paths_find_the_files_of_a_task(computer: Scientist) -> None:
     assert computer.run("python", "programs.py", "files").strip() == "[True, True]"
 

@@ -93,6 +93,8 @@ class ProvenDoubts:
         """Return whether the program has followed a cure that has left the task's key as it was."""
         interface, options = self._interface, task.options
         sees_program = interface.in_process or (interface.in_place and not options.needs_own_folder)
+        if cause is Cause.EARLIER_CHANGE:  # that depends on the calls before it
+            return True
         if cause is Cause.LEFT_FILES:  # as by files=True
             return sees_program or (bool(options.outputs) and log_facts.OUTPUT_FILES not in end.facts)
         return cause is Cause.LOOKUP and sees_program

@@ -34,6 +34,10 @@ _OF_PROVEN = {
         "{function} has written to an array in shared memory or in a mapped file, through {name}. The task "
         "has only a copy of it, so the program does not see the change: return the values instead"
     ),
+    call_checks.SPOILED_CALL: (
+        "{function} may have seen an earlier call's change of {name}, and was not repeated because its "
+        "compiled code had already written or run for a second: change a copy of {name}, or set fresh=True"
+    ),
     findings.MISSING_VARIABLE: (
         "{function} has read the environment variable {name}, which volunteers do not get: read it in the "
         "program, and pass on its value"
@@ -51,6 +55,7 @@ _CAUSES = {
     call_checks.COPIED_GENERATOR: Cause.GENERATOR,
     call_checks.USED_GENERATOR: Cause.GENERATOR,
     call_checks.SHARED_ARRAY: Cause.SHARED_ARRAY,
+    call_checks.SPOILED_CALL: Cause.EARLIER_CHANGE,
 }
 _MESSAGES = {
     call_checks.SEEDED_GENERATOR: (

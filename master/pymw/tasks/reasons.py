@@ -13,6 +13,7 @@ class Cause(Enum):
     LEFT_FILES = "left-files"
     GENERATOR = "generator"
     SHARED_ARRAY = "shared-array"
+    EARLIER_CHANGE = "earlier-change"  # it may have begun with one, and could not be repeated
 
 
 class Reason(NamedTuple):

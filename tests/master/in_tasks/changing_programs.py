@@ -6,7 +6,6 @@ It prints a line for each program whose values or effects differ. No change is e
 the limit which the manual states.
 """
 
-import ctypes
 import io
 import logging
 import mmap
@@ -24,7 +23,7 @@ import pymw
 
 CALLS = 60
 HEADER = """
-import collections, ctypes, functools, heapq, logging, operator, os, sqlite3, subprocess, sys, time, numpy
+import collections, functools, heapq, logging, operator, os, sqlite3, subprocess, sys, time, numpy
 class Node:
     def __init__(self, weight): self.weight = weight
 class Slotted:
@@ -55,6 +54,7 @@ VARIABLES = [
     ("set(range(S))", "len(V)", ["V.add(-n)", "V.update([-n])"]),
     ("list(range(S))", "V[0], len(V)", ["heapq.heappush(V, -n)", "eval('V.append(1)', {'V': V})"]),
     ("[Node(k) for k in range(S)]", "vars(V[-1])", ["V[-1].weight += 1", "setattr(V[-1], f'a{n}', 0)"]),
+    ("[Node(k) for k in range(S)]", "V[1].weight", ["V[1].__dict__ = {'weight': V[1].weight + 1}"]),
     ("[Slotted(k) for k in range(S)]", "V[1].weight", ["V[1].weight += 1"]),
     ("([counter(0)], list(range(S)))", "V[0][0](0)", ["V[0][0](1)"]),
     ("[numpy.ones(2) for k in range(S)]", "V[-1].tolist()", ["V[-1] += 1", "V[-1][0] = n + 2"]),
@@ -65,6 +65,7 @@ VARIABLES = [
 EVERYWHERE = ["print(L)", "print(L[:3], end=''); print(L[3:], flush=True)", "os.mkdir(F + L)"]
 ON_OWN_CORES = [
     "logging.getLogger('lab').warning(L)",
+    "os.mkfifo(F + L)",
     "with open(F + 'log', 'a') as log: print(L, file=log)",
     "subprocess.run(['sh', '-c', 'echo \"$0\" >> \"$1\"', L, F + 'log'])",
     "db = sqlite3.connect(F + 'db'); db.executescript(f'pragma synchronous=0; insert into t values({L!r})'); "
@@ -83,8 +84,9 @@ FAULTS = {
     "no repetition": "series.Series._repeat = lambda self: [each() for each in self._end_waiting()]",
     "no loading": "task_changes.TaskChanges._start_over = lambda self: None",
     "no audit hook": "effects.is_effect = lambda event, arguments: False",
-    "no count of writes": "effects.counts = lambda: (0, 0)",
-    "no look at channels": "effects.has_open_channels = lambda: False",
+    "no count of writes": "effects.count_writes = lambda: 0",
+    "no announcements": "announcements.Announcements.install = lambda self: None",
+    "no look at channels": "channels.are_open = lambda: False",
     "no holding": "hold = series.hold; series.hold = lambda f, size=0: f() if size else hold(f)",
 }
 
@@ -120,7 +122,9 @@ def program(rng, effects):
 
 def open_lab(kind, folder):
     """Open what the calls of the next program write to."""
-    if kind == "library":
+    if kind == "library":  # it stands for a known one that writes: no module shows that it has ctypes
+        import ctypes
+
         sys.lab = ctypes.CDLL(None)
         sys.lab.fopen.restype = ctypes.c_void_p
         sys.lab.fputs.argtypes = [ctypes.c_char_p, ctypes.c_void_p]
@@ -166,7 +170,7 @@ def observe(make_calls, opened, there):
         lines += printed.getvalue().splitlines() + Path(folder, "log").read_text().splitlines()
         lines += [line for (line,) in db.execute("select line from t")]
         if interface == "multicore":
-            lines += [path.name for path in Path(folder).iterdir() if path.is_dir()]
+            lines += [path.name for path in Path(folder).iterdir() if not path.is_file()]
     return values, sorted(lines)
 
 
@@ -203,10 +207,8 @@ def there(function, *arguments):
 
 
 def plant(fault):
-    from pymw_worker.task_api import series
-    from pymw_worker.task_process import effects, task_changes, waiting
-
-    exec(fault, {"series": series, "effects": effects, "task_changes": task_changes, "waiting": waiting})
+    imports = "from pymw_worker.task_process import announcements, channels, effects, task_changes, waiting"
+    exec(f"from pymw_worker.task_api import series; {imports}; {fault}", {})
 
 
 def differs(seed):

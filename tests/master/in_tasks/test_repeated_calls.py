@@ -3,10 +3,11 @@
 import json
 import shutil
 import sys
+import types
 from pathlib import Path
 
 import pytest
-from pymw_worker.task_process import effects
+from pymw_worker.task_process import compiled_code
 from pymw_worker.task_process.elements import Elements
 
 from tests.master.programs import write
@@ -14,7 +15,7 @@ from tests.support import warm_python
 from tests.support.soak import more, only_soaking, rounds
 
 HERE = Path(__file__).parent
-on_linux = pytest.mark.only_if(sys.platform == "linux", reason="elsewhere each call is compared")
+on_linux = pytest.mark.only_if(sys.platform == "linux", reason="the programs call functions of its C library")
 
 
 def python(folder, *words):
@@ -42,7 +43,10 @@ def test_values_and_effects_are_those_of_a_fresh_start_for_each_call(tmp_path, i
 @only_soaking("it tests a test")
 @pytest.mark.parametrize(
     "fault",
-    ["comparison", "repetition", "loading", "audit hook", "count of writes", "look at channels", "holding"],
+    [
+        *("comparison", "repetition", "loading", "holding"),
+        *("audit hook", "announcements", "count of writes", "look at channels"),
+    ],
 )
 def test_the_seeded_programs_find_a_planted_fault(tmp_path, fault):
     assert "wrong" in seeded(tmp_path, "multicore", 1, 1000, f"no {fault}").stdout
@@ -65,6 +69,16 @@ def report(call, count=8, chunksize=8, **options):
     print(json.dumps([[value for value, _ in values], values[-1][1]]))
 """
 RIGHT = [50_000] * 8
+# Its comparison is slow, so that calls wait however busy the computer is.
+SLOW = """
+class Slow(complex):
+    def __reduce_ex__(self, protocol): return time.sleep(0.05) or (Slow, ())
+LINKS[0].append(Slow())
+"""
+IN_POOL = f"""{SLOW}
+with pymw.Pool(2) as pool:
+    print(json.dumps([pool.map(call, range(8), chunksize=8), 0]))
+"""
 
 
 def calls_of(folder, text, interface="multicore"):
@@ -110,7 +124,7 @@ def test_no_call_with_the_network_is_repeated(tmp_path):
 @pytest.mark.slow
 @pytest.mark.parametrize("interface", ["multicore", *more("generic")])
 @pytest.mark.parametrize(
-    "work", ["time.sleep(1.1)", *more("[0 for _ in iter(lambda: time.time() > end, True)]")]
+    "work", ["[0 for _ in iter(lambda: time.time() > end, True)]", *more("time.sleep(1.1)")]
 )
 def test_a_long_call_is_ended_early_instead_of_being_made_twice(tmp_path, work, interface):
     text = f"""
@@ -160,18 +174,60 @@ report(call)
 
 
 @pytest.mark.slow
-@on_linux
-def test_a_call_in_which_compiled_code_has_written_is_not_repeated_but_doubted(tmp_path):
-    text = """
+@pytest.mark.parametrize(("imports", "write"), [("", "os.write"), ("from os import write", "write")])
+def test_a_rare_write_to_a_descriptor_happens_once_and_with_the_right_value(tmp_path, imports, write):
+    text = f"""{imports}
 def call(n):
     size = begin(n)
-    if n == 5: os.write(2, b"once\\n")
+    if n == 5: {write}(2, b"%d\\n" % size)
     return size
-report(call)
 """
-    values, _, stderr = calls_of(tmp_path, text)
-    assert values[:5] + values[6:] == RIGHT[1:] and stderr.count("once\n") == 1
-    assert values[5] == RIGHT[5] or "uses LINKS, which an earlier task" in stderr
+    assert calls_of(tmp_path, text + IN_POOL)[::2] == (RIGHT, "50000\n")
+
+
+# `sys.libc` stands for a known library's compiled code.
+FINAL = """
+def call(n):
+    size = begin(n)
+    if n == 0: sys.libc = __import__("ctypes").CDLL(None); sys.libc.write, sys.libc.usleep
+    if n == 5: WORK; sys.begun.append("worked")
+    return size
+with pymw.Master(max_workers=1, doubts=DOUBTS) as master:
+    master.submit(call, 0).result()
+    calls = master.map(lambda n: (call(n), sys.begun.count("worked")), range(1, 9), chunksize=8)
+    try: print(json.dumps(list(zip(*calls))))
+    except pymw.DoubtError as error: print(json.dumps([str(error), 0]))
+"""
+
+
+@pytest.mark.slow
+@on_linux
+@pytest.mark.parametrize("work", ["sys.libc.write(2, b'once', 4)", "sys.libc.usleep(2500000)"])
+def test_a_call_that_can_be_neither_confirmed_nor_repeated_raises(tmp_path, work):
+    text = SLOW + FINAL.replace("WORK", work)
+    message, _, _ = calls_of(tmp_path, text.replace("DOUBTS", "'raise'"))
+    assert "may have seen an earlier call's change of LINKS" in message
+    values, counts, stderr = calls_of(tmp_path, text.replace("DOUBTS", "'warn'"))
+    assert values[:4] + values[5:] == RIGHT[1:] and max(counts) == 1 and stderr.count("once") <= 1
+
+
+@pytest.mark.slow
+@on_linux
+def test_no_tick_ends_a_wait_for_a_signal_or_one_in_compiled_code(tmp_path):
+    text = """
+def call(n):
+    if n == 4: return sys.libc.usleep(300000)
+    if n == 6:
+        alarms = []
+        signal.signal(signal.SIGALRM, lambda *_: alarms.append(n))
+        signal.alarm(1), signal.pause()
+        return alarms
+    return len(LINKS)
+with pymw.Master(max_workers=1) as master:
+    master.submit(exec, "import ctypes, sys; sys.libc = ctypes.CDLL(None); sys.libc.usleep", {}).result()
+    print(json.dumps([list(master.map(call, range(8), chunksize=8)), 0]))
+"""
+    assert calls_of(tmp_path, SLOW + text)[0][4:7] == [0, 50_000, [6]]
 
 
 @pytest.mark.slow
@@ -223,14 +279,6 @@ class Measure:  # all are equal
     @functools.cache
     def size(self): return len(self.table)
 """
-# Its comparison is slow, so that calls wait however busy the computer is.
-IN_POOL = """
-class Slow(complex):
-    def __reduce_ex__(self, protocol): return time.sleep(0.05) or (Slow, ())
-LINKS[0].append(Slow())
-with pymw.Pool(2) as pool:
-    print(json.dumps([pool.map(call, range(8), chunksize=8), 0]))
-"""
 
 
 @pytest.mark.slow
@@ -253,14 +301,27 @@ def test_a_folder_that_a_function_of_c_makes_is_made_once(tmp_path):
     assert calls_of(tmp_path, text + IN_POOL)[0] == [[50_000, 0]] * 8
 
 
-@on_linux
-def test_a_databases_compiled_client_counts_as_an_open_channel(monkeypatch):
-    monkeypatch.setattr(effects, "_writable_descriptors", list)  # those of pytest
-    monkeypatch.setattr(effects, "_shared_mappings", lambda mappings: [])
-    monkeypatch.setattr(effects, "_mappings", lambda: ["7f00-7f01 r-xp 0 08:01 7 /lib/libm.so.6"])
-    assert not effects.has_open_channels()
-    monkeypatch.setattr(effects, "_mappings", lambda: ["7f00-7f01 r-xp 0 08:01 7 /a/libpq-e8a0.so.5"])
-    assert effects.has_open_channels()
+@pytest.mark.parametrize(
+    ("name", "variables", "with_count", "without_count"),
+    [
+        ("client._wire", {"__file__": "/lib/client/_wire.abi3.so"}, True, True),
+        ("client._wire", {"__file__": "C:/lib/client/_wire.pyd"}, True, True),
+        ("serial", {"__file__": "/lib/serial.py", "ctypes": types.ModuleType("ctypes")}, True, True),
+        ("pyarrow._s3fs", {"__file__": "/lib/pyarrow/_s3fs.so"}, True, True),
+        ("scipy._minpack", {"__file__": "/lib/scipy/_minpack.so"}, False, True),
+        ("numpy._umath", {"__file__": "/lib/numpy/_umath.so"}, False, False),
+        ("_json", {"__file__": "/lib/lib-dynload/_json.so"}, False, False),
+        ("plain", {"__file__": "/lib/plain.py", "json": json}, False, False),
+    ],
+)
+def test_unknown_compiled_code_is_reason_for_doubt(monkeypatch, name, variables, with_count, without_count):
+    module = types.ModuleType(name)
+    vars(module).update(variables)
+    system = types.SimpleNamespace(modules={name: module}, stdlib_module_names=sys.stdlib_module_names)
+    monkeypatch.setattr(compiled_code, "sys", system)
+    for is_counted, expected in (True, with_count), (False, without_count):
+        monkeypatch.setattr(compiled_code, "_cleared", set())
+        assert compiled_code.can_act_unseen([], is_counted) == expected
 
 
 @pytest.mark.slow

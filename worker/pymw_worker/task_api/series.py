@@ -9,6 +9,7 @@ A job with several calls is a series (wrappers/calls.py), and so is a batch of `
 """
 
 import os
+import time
 
 try:
     from _thread import _local  # novm
@@ -16,7 +17,9 @@ except ImportError:
     from thread import _local  # novm
 
 _MOST_HELD = 1 << 20  # bytes of output
-_getpid = os.getpid  # taken now, because a call may replace it
+# Taken now, because a call may replace them.
+_getpid = os.getpid
+_clock = getattr(time, "perf_counter", time.time)
 
 _here = _local()  # series: other libraries' workers run tasks in several threads
 _holding = []  # the Series that has unconfirmed calls; no other thread runs then
@@ -39,8 +42,8 @@ class Series(object):
         is_last: Whether the running call is the last one of its function.
         waiting: The Waiting whose comparison is outstanding; None if there is none.
         is_spoiled: Whether that comparison has found a change.
-        closing_seconds: The part of the last call's time that has gone into comparisons because it was the
-            last. If that counted as work, short calls would seem long, and would never share a series.
+        closing_seconds: The part of the last call's time that a series takes only once, as for the comparison
+            at its end. If that counted as work, short calls would seem long, and would never share a series.
     """
 
     def __init__(self, attempt, accept):
@@ -95,10 +98,13 @@ class Series(object):
         """Make the outstanding comparison now, and release what is held unless it finds a change."""
         if self.waiting is None or self.is_spoiled or _getpid() != self._process:
             return
+        began, earlier_seconds = _clock(), self.closing_seconds
         self.is_spoiled = self.waiting.finds_change()
         if not self.is_spoiled:
             for release in self._end_waiting():
                 release()
+        if self.is_last:  # passing on the earlier calls' outcomes is not its work either
+            self.closing_seconds = earlier_seconds + _clock() - began
 
     def _end_waiting(self):
         """Forget the unconfirmed calls, and return what is held."""

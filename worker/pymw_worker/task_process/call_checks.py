@@ -36,12 +36,13 @@ SEEDED_GENERATOR = "seeded-generator"
 SHARED_ARRAY = "shared-array"
 CACHED_VALUE = "cached-value"
 OVERWRITTEN_VALUE = "overwritten-value"  # task_changes.py finds it
+SPOILED_CALL = "spoiled-call"  # waiting.py finds it
 LEFT_SETTING = "left-setting"
 REFUSED_SETTING = "refused-setting"  # library_settings/in_force.py finds it
 FOREIGN_LOCALE = "foreign-locale"  # library_settings/in_force.py finds it
 UNSENT_MODULE = "unsent-module"
 LOADED_MODULE = "loaded-module"  # not a difference: a run compares these. The name is "module:checksum".
-PROVEN = (COPIED_GENERATOR, USED_GENERATOR, SHARED_ARRAY)
+PROVEN = (COPIED_GENERATOR, USED_GENERATOR, SHARED_ARRAY, SPOILED_CALL)
 
 ARGUMENT = "an argument"  # the name of what is not in a variable
 

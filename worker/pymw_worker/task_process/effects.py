@@ -1,24 +1,18 @@
-"""Gives the evidence that a call has acted outside its process, or could do so unseen. It needs Linux.
-
-There are three ways to act, and one kind of evidence for each:
+"""Gives the evidence that a call has acted outside its process.
 
     open("log.txt", "a")       # Python announces this beforehand, by an audit event (PEP 578)
-    h5py.File("a.h5", "a")     # compiled code announces nothing, but the system counts its writes
-    LOG.write(line)            # a buffer, a socket and shared memory show neither, but they are open
+    image.save("a.tiff")       # compiled code announces nothing, but Linux and Windows count its writes
 
-The system does not count `send` or `mkdir` as a write. So it is reason for doubt that the process has loaded
-a database's compiled client, or that the program can call any function of C.
-
-Printing is no effect, because the output can be held.
+announcements.py adds the functions that have no audit event. channels.py and compiled_code.py tell whether a
+call could act without any of this evidence. Printing is no effect, because the output can be held.
 """
 
 import os
 import sys
 
 # Taken now, because a task may replace them, and files/ watches their calls.
-from os import fstat, listdir, lstat, write
+from os import write
 
-from pymw_worker import names
 from pymw_worker.system import write_count
 from pymw_worker.task_api import series
 from pymw_worker.task_process import leaving
@@ -27,21 +21,17 @@ from pymw_worker.task_process import leaving
 _EFFECTS = tuple(
     (
         "os. shutil. tempfile. socket. subprocess. _posixsubprocess. pty. sqlite3. syslog. fcntl. mmap. "
-        "signal. _thread. ctypes.dl ctypes.call_function builtins.input builtins.breakpoint"
+        "signal. _thread. ctypes.dl ctypes.call_function builtins.input builtins.breakpoint "
+        "_winapi. winreg. msvcrt. resource.prlimit"
     ).split()
 )
 _WITHIN_PROCESS = frozenset(
     "os.listdir os.scandir os.walk os.fwalk os.getxattr os.listxattr os.putenv os.unsetenv os.chdir".split()
 )
 _WRITING = os.O_WRONLY | os.O_RDWR | os.O_CREAT | os.O_TRUNC
-_IS_WRITABLE = 128  # the mode 0200 of a link in /proc/self/fd
-_WITHOUT_EFFECT = ("anon_inode:[event", "/dev/null")  # eventfd and epoll only wake this process's threads
-# The beginnings of the names of libraries that talk to a database's server.
-_CLIENTS = ("libpq", "libmysql", "libmariadb", "libodbc", "libclntsh", "libsybdb", "_psycopg.", "_mysql.")
-_CALLERS_OF_C = ("ctypes", "cffi", "_cffi_backend")
 _STREAMS = (1, 2, "<stdout>", "<stderr>")  # the names of their files
-
-_own_files = set()  # the device and inode of those that belong to PyMW
+_SYSTEMS = ("linux", "win32", "darwin")  # a browser has no thread that could interrupt a long call
+ARE_WRITES_COUNTED = sys.platform != "darwin"
 
 
 class _Process(object):
@@ -50,51 +40,33 @@ class _Process(object):
     Attributes:
         is_in_doubt: Whether its system or its Python lacks a kind of evidence.
         printed_writes: How many of the system's writes were output to stdout or stderr.
+        own_threads: How many threads besides the main one never act for a call.
     """
 
     def __init__(self):
-        self.is_in_doubt = not (sys.platform == "linux" and hasattr(sys, "addaudithook"))
+        self.is_in_doubt = not (sys.platform in _SYSTEMS and hasattr(sys, "addaudithook"))
         self.printed_writes = 0
         self.c_libraries = None
-        self.resource = None
+        self.own_threads = 0
 
 
 _process = _Process()
 
 
-def disregard(*descriptors):
-    """Take note that only PyMW writes to these open files."""
-    if not _process.is_in_doubt:
-        _own_files.update([_identity(fstat(descriptor)) for descriptor in descriptors])
-
-
-def disregard_shared_memory():
-    """Take note that only PyMW writes to the memory that this process shares now."""
-    try:
-        _own_files.update([identity for _, identity in _shared_mappings(_mappings())])
-    except EnvironmentError:  # this system has no /proc
-        pass
+def disregard_thread():
+    """Take note that PyMW has started a thread which lives as long as this process."""
+    _process.own_threads += 1
 
 
 def can_be_seen():
     """Return whether this module's evidence would show the effects of the next call."""
     if _process.is_in_doubt or not series.may_repeat():
         return False
-    if _process.resource is None:
-        _prepare()
-    # Another thread could act for the call, at any time. And only the main one can be interrupted.
-    return not (_process.is_in_doubt or sys.modules["_thread"]._count())
-
-
-def _prepare():
-    try:
-        import resource
-
-        _process.resource = resource
+    if _process.c_libraries is None:
         _process.c_libraries = leaving.c_libraries()
-        _process.is_in_doubt = not _process.c_libraries or counts() is None
-    except ImportError:
-        _process.is_in_doubt = True
+        _process.is_in_doubt = not _process.c_libraries or count_writes() is None
+    # Another thread could act for the call, at any time. And only the main one can be interrupted.
+    return not _process.is_in_doubt and sys.modules["_thread"]._count() == _process.own_threads
 
 
 def is_effect(event, arguments):
@@ -114,18 +86,22 @@ def is_import(event, arguments):
     return event == "exec" and not getattr(arguments[0], "co_filename", "<").startswith("<")
 
 
-def counts():
-    """Return how often this process has written, except by printing, and has blocked; None if unknown."""
-    resource = _process.resource
-    blocks = resource.getrusage(resource.RUSAGE_THREAD).ru_nvcsw  # novm
-    writes = write_count.read()
-    return None if writes is None else (writes - _process.printed_writes, blocks)
+def count_writes():
+    """Return how often this process has written, except by printing; None if that cannot be read now."""
+    if not ARE_WRITES_COUNTED:
+        return 0
+    if os.name == "nt":
+        from pymw_worker.windows import open_files
+
+        writes = open_files.count_writes()
+    else:
+        writes = write_count.read()
+    return None if writes is None else writes - _process.printed_writes
 
 
-def has_written_since(earlier_counts):
-    """Return whether this process may have written since a call of `counts`."""
-    now = counts()
-    return earlier_counts is None or now is None or now[0] != earlier_counts[0]
+def has_written_since(earlier_count):
+    """Return whether this process may have written since a call of `count_writes`."""
+    return earlier_count is None or count_writes() != earlier_count
 
 
 def hold_output():
@@ -168,71 +144,3 @@ def flush_output():
         pass
     for library in _process.c_libraries:
         library.fflush(None)
-
-
-def has_open_channels():
-    """Return whether a call could write to a file, a socket or shared memory without announcing it."""
-    try:
-        mappings = _mappings()
-        if [line for line in mappings if line.rpartition("/")[2].startswith(_CLIENTS)]:
-            return True
-        own_files = _own_files.union([_identity(fstat(descriptor)) for descriptor in (1, 2)])
-        slot = os.environ.get(names.SLOT_VARIABLE)
-        slot = slot and os.path.realpath(slot)
-        for path, identity in _writable_descriptors() + _shared_mappings(mappings):
-            is_ours = identity in own_files or os.path.dirname(path) == slot
-            if not (is_ours or path.startswith(_WITHOUT_EFFECT)):
-                return True
-    except Exception:
-        return True
-    return False
-
-
-def can_call_c(namespaces):
-    """Return whether one of these modules' dictionaries has ctypes or cffi, or one of their objects."""
-    for namespace in namespaces:
-        for value in list(namespace.values()):
-            is_module = type(value) is type(sys)
-            origin = vars(value).get("__name__") if is_module else getattr(type(value), "__module__", "")
-            if str(origin).partition(".")[0] in _CALLERS_OF_C:
-                return True
-    return False
-
-
-def _writable_descriptors():
-    """Return the path and the identity of each."""
-    files = []
-    for name in listdir("/proc/self/fd"):
-        link = "/proc/self/fd/" + name
-        try:
-            is_writable = lstat(link).st_mode & _IS_WRITABLE
-        except OSError:  # the descriptor of the listing itself
-            continue
-        if is_writable:
-            files.append((os.readlink(link), _identity(fstat(int(name)))))
-    return files
-
-
-def _mappings():
-    """Return the lines of proc_pid_maps(5)."""
-    from io import FileIO  # novm
-
-    stream = FileIO("/proc/self/maps")
-    try:
-        return os.fsdecode(stream.readall()).splitlines()  # novm
-    finally:
-        stream.close()
-
-
-def _shared_mappings(mappings):
-    """Return the path and the identity of each writable one."""
-    files = []
-    for line in [line for line in mappings if " rw-s " in line]:
-        _, _, _, device, inode, path = line.split(None, 5)
-        major, minor = [int(number, 16) for number in device.split(":")]
-        files.append((path, (os.makedev(major, minor), int(inode))))
-    return files
-
-
-def _identity(status):
-    return status.st_dev, status.st_ino

@@ -281,7 +281,7 @@ class TaskChanges(object):
 
         modules = [sys.modules.get(name) for name in self._state.imported_names]
         namespaces = list(self._state.homes.values()) + [getattr(each, "__dict__", {}) for each in modules]
-        self._waiting = Waiting(self._changes_of_large, self._start_over, self._warn_of, namespaces)
+        self._waiting = Waiting(self._changes_of_large, self._start_over, self._report_final, namespaces)
         self._module_caches = ModuleCaches(self._state.imported_names)
         if not self._restores:  # only a called object is compared, after each call
             return
@@ -531,10 +531,10 @@ class TaskChanges(object):
         """Return how many values functools.cache has: its function does not run again for these."""
         return sum([function.cache_info().currsize for function in self._cached_functions])
 
-    def _warn_of(self, changes):
-        """Report changes that should have been undone, whether or not the master has expected any."""
+    def _report_final(self, changes):
+        """Fail a call that may have begun with these changes, and that must not be repeated."""
         for watched in changes:
-            call_checks.report(call_checks.OVERWRITTEN_VALUE, self._state.describe(watched.variables[0]))
+            call_checks.report(call_checks.SPOILED_CALL, self._state.describe(watched.variables[0]))
 
     def _report(self, variables):
         if self._state.pool is not None:

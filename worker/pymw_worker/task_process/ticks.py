@@ -1,76 +1,71 @@
-"""Interrupts the main thread ten times a second, without disturbing a call's own alarms. It needs Linux.
+"""Lets the main thread call a handler ten times a second, without disturbing a call's alarms or its waits.
 
-`signal.setitimer` has only the timer that `signal.alarm` uses too, and a thread could not wake a call that
-sleeps. So this is a timer of timer_create(2). Its signal is one that processes ignore unless they want it.
+A thread sends a signal to itself, and Python runs the handler in the main thread. The system does not
+interrupt that one, so compiled code meets no EINTR, and `signal.pause` does not return. A timer would do
+both, and `signal.setitimer` has only the one that `signal.alarm` uses too.
 """
 
 import os
-import sys
 
-_PERIOD = 100000000  # nanoseconds
-_CLOCK_MONOTONIC = 1
+PERIOD = 0.1  # seconds
+# Processes ignore SIGURG unless they want it. Windows lacks it, but never sends SIGTERM.
+_SIGNAL = os.name == "nt" and "SIGTERM" or "SIGURG"
+_getpid = os.getpid  # taken now, because a call may replace it
 
-_timers = {}  # by process id, because a fork has none of its parent's; None if the system refuses
 
+class Ticks(object):
+    """Calls a handler of signals between `start` and `stop`. It needs Python 3.8.
 
-class _Timer(object):
-    """A timer that sends a signal to this process. Raises any exception if the system has none."""
+    Attributes:
+        count: How many ticks were due. That does not grow while the process is suspended.
+    """
 
-    def __init__(self, number):
-        import ctypes
-
-        library = ctypes.CDLL(None)
-        if not hasattr(library, "timer_create"):  # before glibc 2.34
-            library = ctypes.CDLL("librt.so.1")
-        # struct sigevent begins with a pointer and the signal. The zero after it is SIGEV_SIGNAL.
-        event = (ctypes.c_int * 16)()
-        event[ctypes.sizeof(ctypes.c_void_p) // ctypes.sizeof(ctypes.c_int)] = number
-        self._id = ctypes.c_void_p()
-        if library.timer_create(_CLOCK_MONOTONIC, event, ctypes.byref(self._id)):
-            raise OSError("no timer can be created")
-        self._set = library.timer_settime
-        self._running = (ctypes.c_long * 8)(0, _PERIOD, 0, _PERIOD)  # struct itimerspec
-        self._stopped = (ctypes.c_long * 8)()
+    def __init__(self, handler):
+        self.count = 0
+        self._handler = handler
+        self._process = None  # its id while the thread runs: a fork does not have that thread
 
     def start(self):
-        """Return whether it runs."""
-        return self._set(self._id, 0, self._running, None) == 0
+        """Return False if there can be no ticks, as when the program has a handler for the signal."""
+        import _signal  # the program may have its own module `signal`
+        import _thread  # novm
+
+        self._signal, self._number = _signal, getattr(_signal, _SIGNAL)
+        if _signal.getsignal(self._number) != _signal.SIG_DFL:
+            return False
+        self._stopping, self._ending = _thread.allocate_lock(), _thread.allocate_lock()
+        self._stopping.acquire()
+        self._ending.acquire()
+        try:
+            _signal.signal(self._number, self._handler)
+            _thread.start_new_thread(self._send, ())
+        except Exception:  # this is not the main thread, or a limit allows no other
+            self._remove_handler()
+            return False
+        self._process = _getpid()
+        return True
+
+    def _send(self):
+        try:
+            while not self._stopping.acquire(True, PERIOD):
+                self.count += 1
+                if self.can_arrive():
+                    self._signal.raise_signal(self._number)
+        finally:
+            self._ending.release()
+
+    def can_arrive(self):
+        """Return whether the signal still has the handler that `start` has given it."""
+        return self._signal.getsignal(self._number) is self._handler
 
     def stop(self):
-        self._set(self._id, 0, self._stopped, None)
+        """End the thread, so that a call which forks or counts threads finds none."""
+        process, self._process = self._process, None
+        if process == _getpid():
+            self._stopping.release()
+            self._ending.acquire(True, 60)
+            self._remove_handler()
 
-
-def start(handler):
-    """Let the ticks call a handler of signals; return False if that is not possible."""
-    process = os.getpid()
-    try:
-        if process not in _timers:
-            _timers[process] = None
-            import _signal  # the program may have its own module `signal`
-
-            _timers[process] = _Timer(_signal.SIGURG)
-        return _timers[process] is not None and _install(handler) and _timers[process].start()
-    except Exception:
-        return False
-
-
-def _install(handler):
-    signal = sys.modules["_signal"]
-    if signal.getsignal(signal.SIGURG) == signal.SIG_DFL:
-        signal.signal(signal.SIGURG, handler)
-        # Compiled code may not expect its reads to be interrupted.
-        signal.siginterrupt(signal.SIGURG, False)  # novm
-    return can_arrive(handler)
-
-
-def can_arrive(handler):
-    """Return whether the signal still has the handler that `start` has given it."""
-    signal = sys.modules["_signal"]
-    return signal.getsignal(signal.SIGURG) is handler
-
-
-def stop():
-    """End the ticks."""
-    timer = _timers.get(os.getpid())
-    if timer is not None:
-        timer.stop()
+    def _remove_handler(self):
+        if self.can_arrive():
+            self._signal.signal(self._number, self._signal.SIG_DFL)

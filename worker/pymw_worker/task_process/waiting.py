@@ -6,25 +6,31 @@
 It waits for _PATIENCE times its own duration, while task_api/series.py holds the calls' outcomes. A call may
 be repeated only if it has had no effect, and was short. So it is confirmed earlier in these cases:
 
-* Python announces an effect or an import. If the comparison then finds a change, the call ends before it.
-* It takes long. A timer interrupts it for the comparison.
+* An effect, an import or a wait is announced. If the comparison then finds a change, the call ends before it.
+* It takes long. A tick interrupts it for the comparison.
 
-Nothing waits if effects could pass unseen (effects.py), nor after a call that has blocked, as for a server's
-answer. A function that has had an effect, or has changed a large variable, never waits again.
+Nothing waits if effects could pass unseen (effects.py). A function that has had an effect, or has changed a
+large variable, never waits again.
 
-Compiled code announces nothing, so its writes show only afterwards. If just that call ends a wait in which
-a variable has changed, it is *final*: it is not repeated, and the master warns of its value.
+Compiled code announces nothing, and no tick interrupts it. So a call may have written, or have run for a
+second, before a comparison finds an earlier change. That call is *final*: it is not repeated, and the master
+raises DoubtError for it.
 """
 
 import sys
 import time
 
 from pymw_worker.task_api import series
-from pymw_worker.task_process import effects, ticks
+from pymw_worker.task_process import announcements, channels, compiled_code, effects, ticks
 
 _PATIENCE = 20
-_LONG_CALL = 0.5  # seconds; with a tick, it is well below the second that the manual promises
-_clock = getattr(time, "perf_counter", time.time)  # taken now, because a call may replace it
+_COST_OF_WAIT = 3e-4  # seconds that it takes to begin and end one
+_QUICK = 5e-5  # seconds of a comparison that costs no more than observing a call
+_FINAL_CALL = 1.0  # seconds after which a call is not repeated, as the manual promises
+_LONG_CALL = 0.5  # seconds; with a tick, it is well below that
+# Taken now, because a call may replace them.
+_clock = getattr(time, "perf_counter", time.time)
+_processor_clock = getattr(time, "process_time", time.time)
 
 _outstanding = []  # the Waiting whose comparison is
 _hooks = []  # has an entry once the audit hook is installed, which cannot be undone
@@ -36,28 +42,34 @@ class Waiting(object):
     Args:
         compare: Returns their changes, as a dictionary. It never raises.
         start_over: Gives the next call the program's variables.
-        warn: Reports such changes.
+        report: Reports such changes, with which a final call may have begun.
         namespaces: The dictionaries of the program's modules.
 
     Attributes:
         is_call_final: Whether the last call must not be repeated, although it is spoiled.
     """
 
-    def __init__(self, compare, start_over, warn, namespaces):
+    def __init__(self, compare, start_over, report, namespaces):
         self._compare = compare
         self.start_over = start_over
-        self._warn = warn
+        self._report = report
         self.is_call_final = False
-        self._is_allowed = not effects.can_call_c(namespaces)
-        self._has_channels = None  # see effects.has_open_channels; None if that must be found out again
-        self._patience = 0.0  # seconds; so the first call never waits
+        self._namespaces = namespaces
+        self._ticks = ticks.Ticks(_on_tick)
+        self._announcements = announcements.Announcements(self._take_announcement)
+        self._is_allowed = True
+        self._has_channels = None  # see channels.py; None if that must be found out again
+        self._known_modules = 0  # how many the process had when they were last examined
+        self._patience = None  # seconds; None until the first call, which never waits, has been compared
         self._due = 0.0
         self._series = None  # of the last call, if that was observed
         self._is_in_function = False
         self._began = 0.0
-        self._counts = None
+        self._processor_began = 0.0
+        self._earlier_ticks = 0
+        self._earlier_writes = None
         self._module_count = 0
-        self._has_announced = self._has_written = False
+        self._has_announced = self._has_written = self._has_blocked = self._is_overdue = False
         self._is_quiet = False  # whether the last call was short, and has neither acted nor blocked
 
     def note_entry(self):
@@ -67,20 +79,24 @@ class Waiting(object):
     def enter_function(self):
         """Begin to observe a call, whose arguments are loaded. Raises series.Spoiled."""
         present = series.current()
-        self._series, self._is_quiet, self._has_written = None, False, False
-        if present is None or not self._is_allowed:
+        self._series = None
+        self._is_quiet = self._has_written = self._has_blocked = self._is_overdue = False
+        if present is None or not self._is_allowed or self._patience == 0.0:
             return
         if present.waiting is None and (present.is_last or not effects.can_be_seen()):
             return
         self._series = present
-        if self._has_announced:  # since the last call: the arguments may have opened a file
+        # The arguments may have opened a file, or imported a library.
+        if self._has_announced or (present.waiting is self and len(sys.modules) != self._known_modules):
             self._has_announced, self._has_channels = False, None
             present.confirm()
         if present.is_spoiled:
             raise series.Spoiled
         effects.hold_output()
         self._module_count = len(sys.modules)
-        self._counts = effects.counts()
+        self._earlier_writes = effects.count_writes()
+        self._earlier_ticks = self._ticks.count
+        self._processor_began = _processor_clock()
         self._began = _clock()
         self._is_in_function = True
 
@@ -89,7 +105,8 @@ class Waiting(object):
         if not self._is_in_function:
             return
         self._is_in_function = False
-        has_blocked = self._read_counts()
+        effects.flush_output()
+        self._gather_evidence()
         has_acted = self._has_written or self._has_announced
         self._has_announced = False
         if len(sys.modules) != self._module_count:  # an import writes its bytecode, but only once
@@ -97,17 +114,15 @@ class Waiting(object):
         elif has_acted:
             self._is_allowed = False
         else:
-            self._is_quiet = not has_blocked and _clock() - self._began < _LONG_CALL
+            self._is_quiet = not self._has_blocked and _clock() - self._began < _LONG_CALL
 
-    def _read_counts(self):
-        """Note whether the call has written since the last reading; return whether it has blocked."""
-        effects.flush_output()
-        before, now = self._counts, effects.counts()
-        if before is None or now is None:  # another reading may succeed, but the call may have done anything
-            self._has_written = True
-            return True
-        self._has_written = self._has_written or now[0] != before[0]
-        return now[1] != before[1]
+    def _gather_evidence(self):
+        """Note whether the call has written by now, or has run too long to be repeated."""
+        self._has_written = self._has_written or effects.has_written_since(self._earlier_writes)
+        if _clock() - self._began >= _FINAL_CALL:  # but the process may have been suspended
+            computed = _processor_clock() - self._processor_began
+            waited = (self._ticks.count - self._earlier_ticks) * ticks.PERIOD
+            self._is_overdue = computed + waited >= _FINAL_CALL - ticks.PERIOD
 
     def end_call(self, may_wait):
         """Return the changes by the call that has ended, unless they can wait; None if it is spoiled."""
@@ -115,7 +130,7 @@ class Waiting(object):
         is_unconfirmed = present is not None and present.waiting is self
         is_quiet, self._is_quiet = self._is_quiet, False
         if may_wait and is_quiet and not present.is_last and not present.is_spoiled:
-            if is_unconfirmed and _clock() < self._due and ticks.can_arrive(_on_tick):
+            if is_unconfirmed and _clock() < self._due and self._ticks.can_arrive():
                 return {}
             if present.waiting is None and self._begin():
                 return {}
@@ -126,29 +141,43 @@ class Waiting(object):
 
     def _begin(self):
         """Leave the comparison to the series; return False if that is not possible."""
-        self._due = self._began + self._patience
-        if _clock() >= self._due:
+        self._due = self._began + (self._patience or 0.0)
+        began = _clock()
+        if began >= self._due:
             return False
-        if self._has_channels is None:
-            self._has_channels = effects.has_open_channels()
-        if self._has_channels or not ticks.start(_on_tick):
+        if self._can_act_unseen() or not self._ticks.start():
             return False
+        self._announcements.install()
         if not _hooks:
             _hooks.append(sys.addaudithook(_on_event))  # novm
         self._series.waiting = self
+        self._series.closing_seconds += _clock() - began
         _outstanding[:] = [self]
         return True
+
+    def _can_act_unseen(self):
+        if self._known_modules != len(sys.modules):
+            self._known_modules = len(sys.modules)
+            self._announcements.find()
+            is_unknown = compiled_code.can_act_unseen(self._namespaces, effects.ARE_WRITES_COUNTED)
+            if is_unknown or self._announcements.can_be_bypassed(self._namespaces):
+                self._is_allowed = False
+                return True
+        if self._has_channels is None:
+            self._has_channels = channels.are_open()
+        return self._has_channels
 
     def end(self):
         """Take note that the series no longer waits."""
         del _outstanding[:]
-        ticks.stop()
+        self._announcements.remove()
+        self._ticks.stop()
 
     def _timed_comparison(self):
         began = _clock()
         changes = self._compare()
         seconds = _clock() - began
-        self._patience = _PATIENCE * seconds
+        self._patience = _PATIENCE * (seconds + _COST_OF_WAIT) if seconds > _QUICK else 0.0
         series.count_comparison(seconds)
         if changes:
             self._is_allowed = False
@@ -157,9 +186,9 @@ class Waiting(object):
     def finds_change(self):
         """Make the outstanding comparison."""
         changes = self._timed_comparison()
-        self.is_call_final = bool(changes) and self._has_written
+        self.is_call_final = bool(changes) and (self._has_written or self._is_overdue)
         if self.is_call_final:
-            self._warn(changes)
+            self._report(changes)
         return bool(changes)
 
     def confirm_early(self):
@@ -169,11 +198,11 @@ class Waiting(object):
         was_in_function, self._is_in_function = self._is_in_function, False
         try:
             if was_in_function:
-                self._has_written = self._has_written or effects.has_written_since(self._counts)
+                self._gather_evidence()
             self._series.confirm()
         finally:
             if was_in_function:  # the writes that release the earlier calls are not this one's
-                self._counts = effects.counts()
+                self._earlier_writes = effects.count_writes()
             self._is_in_function = was_in_function
 
     def interrupt(self):
@@ -188,6 +217,12 @@ class Waiting(object):
         elif not effects.is_import(event, arguments):
             return
         if self._is_in_function:
+            self.interrupt()
+
+    def _take_announcement(self, acts):
+        if self._is_in_function:  # otherwise PyMW itself calls that function
+            self._has_announced = self._has_announced or acts
+            self._has_blocked = True
             self.interrupt()
 
     def _take_tick(self, frame):

@@ -88,10 +88,10 @@ def main():
         durable.do_without_sync()  # as in the resident worker
     durable.postpone_sync()  # until a task saves a checkpoint
     task.import_common()
-    from pymw_worker.task_process import effects, journal  # noqa: F401
+    from pymw_worker.task_process import channels, effects, journal  # noqa: F401
 
     imported = mmap.mmap(-1, _MOST_BYTES)  # shared with the forks
-    effects.disregard_shared_memory()
+    channels.disregard_shared_memory()
     was_clean = sandbox is not None and not _has_shared_memory()
     gc.freeze()  # novm: otherwise a fork's collector copies all objects by looking at them
     preloaded = None

@@ -17,7 +17,7 @@ from typing import IO, Any
 from pymw_worker import names
 from pymw_worker.system import durable
 from pymw_worker.task_api import series, written_files
-from pymw_worker.task_process import effects
+from pymw_worker.task_process import channels, effects
 
 from pymw.interfaces.pool import batch, frames, logged, reading, variables
 from pymw.interfaces.pool.live import TaskFeedback
@@ -85,7 +85,7 @@ def main(setup: dict[str, Any], initargs: tuple[Any, ...] = ()) -> None:
     _trace_crashes(_descriptor(setup["crash"]))
     handle = _descriptor(setup["shared"])
     to_master = _socket(setup["connection"])
-    effects.disregard(life, handle, to_master.fileno())
+    channels.disregard(life, handle, to_master.fileno())
     shared = SharedState(handle)
     os.close(handle)
     heard = TaskFeedback(shared)
@@ -116,7 +116,7 @@ def _use_tracker(descriptor: int) -> None:
     """Report shared memory to the master's resource tracker, as multiprocessing.spawn does."""
     tracking: Any = importlib.import_module("multiprocessing.resource_tracker")
     tracking._resource_tracker._fd = descriptor
-    effects.disregard(descriptor)
+    channels.disregard(descriptor)
 
 
 def _trace_crashes(descriptor: int) -> None:
@@ -124,7 +124,7 @@ def _trace_crashes(descriptor: int) -> None:
     # It stays open to the end, of which Python would warn if the program's filters show that.
     crash = os.fdopen(descriptor, "r+b", buffering=0, closefd=False)
     crash.truncate(0)
-    effects.disregard(descriptor)
+    channels.disregard(descriptor)
     _kept.append(crash)
     faulthandler.enable(crash)
 
@@ -207,6 +207,7 @@ def _die_with(life: int) -> None:
 
             own_job(-1)  # -1 is this process; what its tasks start ends with it, as a group does on Unix
         threading.Thread(target=_watch, args=(life,), name="pymw watches its master", daemon=True).start()
+        effects.disregard_thread()
 
 
 def _watch(life: int) -> None:

@@ -22,3 +22,18 @@ def test_a_second_spelling_is_refused_where_it_is_the_same_file(tmp_path, monkey
     with pytest.raises(RuntimeError, match="differ only by case"):
         spellings.check(function, args, {})
     spellings.check("rename", ("A.csv", "a.csv"), {})
+
+
+@pytest.mark.parametrize("kind", ["input", "database", "temporary"])
+def test_inputs_databases_and_temporary_files_count_too(tmp_path, monkeypatch, kind):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("TMPDIR", str(tmp_path if kind == "temporary" else tmp_path / "other"))
+    spellings = Spellings(str(tmp_path / "task" if kind == "temporary" else tmp_path))
+    function, mode = ("connect", ()) if kind == "database" else ("open", ("w",))
+    if kind != "input":
+        spellings.check(function, ("A.db", *mode), {})
+    (tmp_path / "A.db").touch()
+    if not (tmp_path / "a.db").exists():
+        os.link("A.db", "a.db")
+    with pytest.raises(RuntimeError, match=r"A\.db and a\.db differ only by case"):
+        spellings.check(function, ("a.db", *mode), {})

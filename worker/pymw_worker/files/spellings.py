@@ -3,37 +3,61 @@
 import os
 
 from pymw_worker.files.path_strings import comparable
+from pymw_worker.system.interpreters import original
 
 _WRITING_FLAGS = os.O_WRONLY | os.O_RDWR | os.O_CREAT
 
 
 class Spellings(object):
-    """The names by which a task has written the files in its folder."""
+    """The names by which a task has written the files in its folder, and its temporary ones."""
 
     def __init__(self, folder):
         self._prefix = comparable(folder).lower() + "/"
+        self._temporary = (comparable(os.environ.get("TMPDIR")) or self._prefix).lower().rstrip("/") + "/"
         self._names = {}  # by the whole path in lower case
 
     def check(self, function, args, kwargs):
         """Look at a call of one of Python's functions for files, before it is made. Raises RuntimeError."""
         if function in ("rename", "replace") and args[1:]:
-            self._names.pop((_whole(args[0]) or "").lower(), None)
-            self._note(_whole(args[1]))
-        elif args and (function == "mkdir" or (function.endswith("open") and _writes(args, kwargs))):
-            self._note(_whole(args[0]))
+            old, new = [_whole(path) or "" for path in args[:2]]
+            self._names.pop(old.lower(), None)
+            if old.lower() != new.lower():
+                self._note(args[1])
+        elif args and function in ("mkdir", "connect"):  # SQLite creates a database that is missing
+            self._note(args[0], looks_at_disk=function == "mkdir")
+        elif args and function.endswith("open") and _writes(args, kwargs):
+            self._note(args[0])
 
-    def _note(self, path):
-        if not path or not path.lower().startswith(self._prefix):
+    def _note(self, given, looks_at_disk=True):
+        path = _whole(given)
+        if not path or not (
+            path.lower().startswith(self._prefix) or path.lower().startswith(self._temporary)
+        ):
             return
         parent, name = path.rsplit("/", 1)
-        earlier = self._names.get(path.lower(), name)
-        if earlier != name and _are_one(path, parent + "/" + earlier):
-            # Not an OSError, which os.makedirs and many programs would ignore.
+        asked = comparable(given).rsplit("/", 1)[-1]
+        # Not an OSError, which os.makedirs and many programs would ignore.
+        if os.name == "nt" and asked.strip(".") and asked != asked.rstrip(". "):
+            raise RuntimeError("Windows drops the dot or space at the end of %r: choose another name" % asked)
+        earlier = self._names.get(path.lower())
+        if earlier is None and looks_at_disk and path.lower().startswith(self._prefix):
+            earlier = _other_spelling(parent, name)  # an input, or a file that compiled code has written
+        if earlier not in (None, name) and _are_one(path, parent + "/" + earlier):
             raise RuntimeError(
                 "%s and %s differ only by case, so this computer would merge them: give them other names"
                 % (earlier, name)
             )
         self._names[path.lower()] = name
+
+
+def _other_spelling(folder, name):
+    """Return the name that an existing file has on the disk, if that differs by case; otherwise None."""
+    try:
+        original(os.stat)(folder + "/" + name)  # most files are new, and a folder may have many
+        names = original(os.listdir)(folder)
+    except OSError:
+        return None
+    return ([each for each in names if each.lower() == name.lower() and each != name] + [None])[0]
 
 
 def _whole(path):
@@ -48,7 +72,7 @@ def _writes(args, kwargs):
 
 
 def _are_one(path, other):
-    stat = getattr(os.stat, "original", os.stat)  # this is not a look of the task's
+    stat = original(os.stat)
     try:
         return stat(path).st_ino == stat(other).st_ino
     except OSError:

@@ -137,9 +137,6 @@ class Judge:
                 return
             sample, check = self._unconfirmed
             self._unconfirmed = None
-            if check.reply.has_drawn:
-                self._report.note_reason(sample, check, reasons.UNSEEDED)
-                return
             message = self._report.unconfirmed(sample, check)
             if not message:
                 return

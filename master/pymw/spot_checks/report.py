@@ -116,13 +116,14 @@ class Report:
     def unconfirmed(self, sample: Sample, check: Check) -> str:
         """Return the message about a difference that may be the function's own; "" if none is left."""
         other = "the same call in your program" if check.is_of_program else "its worker's value"
+        chance = ". It draws random numbers without a seed, which may be why" if check.reply.has_drawn else ""
         for position, difference in check.differences().items():
             return _message(
                 f"{_call(sample, check, position)} has an unconfirmed difference from {other}",
                 check,
                 difference,
                 "The master was closed before the check could tell whether that varies here, too. "
-                "Call the function directly to find out",
+                f"Call the function directly to find out{chance}",
             )
         return ""
 

@@ -248,6 +248,7 @@ def test_closing_does_not_repeat_a_long_call(run, tmp_path):
         repeating.Repeater.repeat = counting
         def long(number):
             while is_check() and not os.path.isdir("closing"): time.sleep(0.05)
+            random.random()  # no excuse: nothing shows that the value varies
             return wrong(number)
         stop = repeating.Repeater.stop_optional
         repeating.Repeater.stop_optional = lambda self: (stop(self), os.makedirs("closing", exist_ok=True))

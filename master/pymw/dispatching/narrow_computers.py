@@ -149,11 +149,11 @@ class NarrowIntegers:
             return
         if platform.bits == 64 and platform.system != "windows":
             return
-        if task.bundle is None or not self._integers.are_used(task.bundle, task.options.packages):
+        if task.bundle is None or not self._integers.are_used(task.bundle, task.options):
             return
         # A task without layers does not name its packages. They are usually the program's.
         named = _NUMPY.search(end.facts.get("packages", ""))
-        major = int(named[1]) if named else self._integers.usual_major
+        major = int(named[1]) if named else self._integers.major_for(task.options)
         if self._integers.are_narrower(platform, major):
             self._warnings.warn(_warning(task.work.name, platform.name, major), _TOPIC)
 

@@ -3,14 +3,19 @@
 from __future__ import annotations
 
 import logging
+import re
 import sys
 from functools import cached_property
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 from pymw_platforms import Platform
 
 from pymw.interfaces import task_imports
 from pymw.programs.code_bundle import CodeBundle
+from pymw.programs.command import CommandBundle
+from pymw.system.recent import Recent
+from pymw.tasks.options import Options
 
 if TYPE_CHECKING:
     from pymw_packager.layers.reported import Catalogue
@@ -18,6 +23,15 @@ if TYPE_CHECKING:
 log = logging.getLogger("pymw")
 
 _MAX_CHECKED = 1000  # code bundles for which the answer is remembered
+_MAX_FILES = 16
+# A version before 2, as requirements, conda's files and lock files state it.
+_OLD_NUMPY = re.compile(
+    r"""(?<![\w.-]) numpy (?:
+        [ ]* (?: [>!]=? [\w.* ]+ , [ ]* )* (?: [=~<]=? [ ]* 1\b | < [ ]* 2 (?:\.0)* (?![\w.]) )
+        | " \s+ version [ ] = [ ] "1\.
+    )""",
+    re.VERBOSE,
+)
 
 
 class NumpyIntegers:
@@ -25,11 +39,12 @@ class NumpyIntegers:
 
     def __init__(self) -> None:
         self._needs_numpy: dict[tuple[str, tuple[str, ...]], bool] = {}  # by bundle's digest and packages
+        self._texts = Recent[str, str](_MAX_FILES)
 
-    @property
-    def usual_major(self) -> int:
-        """The major version of numpy in a task that has the program's packages."""
-        return self._own_major or 2
+    def major_for(self, options: Options) -> int:
+        """Return the major version of numpy in a task. In doubt it is 1, which is narrow more often."""
+        stated = "\n".join([*options.packages, self._text_of(options.environment)])
+        return 1 if _OLD_NUMPY.search(stated) else self._own_major or 2
 
     def are_narrower(self, platform: Platform, major: int) -> bool:
         """Return whether this major version of numpy has a narrower integer there than the program has."""
@@ -37,8 +52,11 @@ class NumpyIntegers:
         here = _default_bits(own_bits, sys.platform == "win32", self._own_major or major)
         return _default_bits(platform.bits, platform.system == "windows", major) < here
 
-    def are_used(self, bundle: CodeBundle, packages: tuple[str, ...]) -> bool:
+    def are_used(self, bundle: CodeBundle, options: Options) -> bool:
         """Return whether a task's code or arguments need numpy, or a library that needs it."""
+        if isinstance(bundle, CommandBundle) and "numpy" in self._text_of(options.environment):
+            return True  # nothing is known about what a command imports
+        packages = options.packages
         key = bundle.unbound_digest, packages
         answer = self._needs_numpy.get(key)
         if answer is None:
@@ -46,6 +64,19 @@ class NumpyIntegers:
                 self._needs_numpy.clear()
             answer = self._needs_numpy[key] = self._leads_to_numpy(bundle, packages)
         return answer
+
+    def _text_of(self, environment: str | bool | None) -> str:
+        """Return the text of the file that states a task's packages; "" if there is none."""
+        if not isinstance(environment, str):
+            return ""
+        text = self._texts.get(environment)
+        if text is None:
+            try:
+                text = Path(environment).read_text("utf-8", "replace")
+            except OSError:  # making the task's layers reports that
+                return ""
+            self._texts.put(environment, text)
+        return text
 
     def _leads_to_numpy(self, bundle: CodeBundle, packages: tuple[str, ...]) -> bool:
         try:

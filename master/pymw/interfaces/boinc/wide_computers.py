@@ -9,7 +9,6 @@ from __future__ import annotations
 import logging
 import time
 from collections.abc import Mapping
-from functools import cached_property
 
 from pymw_packager.warn_once import WarnOnce
 from pymw_platforms import all_platforms
@@ -34,7 +33,8 @@ class WideComputers:
         self._integers = NumpyIntegers()
         self._attended: Mapping[str, int] = {}
         self._next_look: float | None = None  # until a task uses numpy
-        self._unrestricted: dict[bool, Options] = {}  # of such a task, by whether it needs a GPU
+        # The options of an unrestricted task, by whether it needs a GPU and by its wide platforms.
+        self._unrestricted: dict[tuple[bool, frozenset[str]], Options] = {}
         self._next_review = 0.0
         self._warnings = WarnOnce()
 
@@ -46,14 +46,15 @@ class WideComputers:
     def restricted(self, bundle: CodeBundle, options: Options, quorum: int) -> Options:
         """Return a task's options, with the platforms whose integers are wide enough if it needs these."""
         # The runtime's numpy has 64 bits on every computer.
-        if options.platforms or options.runtime or not self._integers.are_used(bundle, options.packages):
+        if options.platforms or options.runtime or not self._integers.are_used(bundle, options):
             return options
-        if not self._can_restrict(options, quorum):
-            self._unrestricted[bool(options.gpu)] = options
+        wide = self._wide_for(options)
+        if not self._can_restrict(options, wide, quorum):
+            self._unrestricted[bool(options.gpu), wide] = options
             return options
-        if left_out := sorted(self._attended.keys() - self._wide):
+        if left_out := sorted(self._attended.keys() - wide):
             self._warnings.warn(_notice(bundle.shown_name, left_out), topic=tuple(left_out))
-        return options.changed(platforms=self._wide)
+        return options.changed(platforms=wide)
 
     def are_new(self, quorum: int) -> bool:
         """Return once that tasks which `restricted` has left to all computers can now keep to wide ones."""
@@ -62,26 +63,26 @@ class WideComputers:
         self._next_review = time.monotonic() + _LOOK_SECONDS
         self.look_again()
         unrestricted = dict(self._unrestricted)
-        kinds = [kind for kind, options in unrestricted.items() if self._can_restrict(options, quorum)]
+        kinds = [
+            kind for kind, options in unrestricted.items() if self._can_restrict(options, kind[1], quorum)
+        ]
         for kind in kinds:
             self._unrestricted.pop(kind, None)
         return bool(kinds)
 
-    @cached_property
-    def _wide(self) -> frozenset[str]:
-        major = self._integers.usual_major
-        return frozenset(
-            each.name for each in all_platforms() if not self._integers.are_narrower(each, major)
-        )
+    def _wide_for(self, options: Options) -> frozenset[str]:
+        major = self._integers.major_for(options)
+        names = (each.name for each in all_platforms() if not self._integers.are_narrower(each, major))
+        return frozenset(names)
 
-    def _can_restrict(self, options: Options, quorum: int) -> bool:
+    def _can_restrict(self, options: Options, wide: frozenset[str], quorum: int) -> bool:
         """Return whether the project serves narrow computers, and has enough others for the quorum."""
         offer = self._backend.platform_offer(bool(options.gpu))
-        if offer.served and self._wide.issuperset(offer.served):
+        if offer.served and wide.issuperset(offer.served):
             return False
         if self._next_look is None:
             self._look()
-        usable = self._wide.intersection(offer.selectable) - self._releases.excluded_platforms(options)
+        usable = wide.intersection(offer.selectable) - self._releases.excluded_platforms(options)
         return sum(self._attended.get(platform, 0) for platform in usable) >= quorum
 
     def _look(self) -> None:

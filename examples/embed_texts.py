@@ -1,6 +1,6 @@
 """Embeds each text of a folder with a pretrained model, and saves the vectors in embeddings.npz.
 
-pip install onnxruntime tokenizers
+pip install onnxruntime "tokenizers<1"
 hf download Xenova/all-MiniLM-L6-v2 onnx/model.onnx tokenizer.json --local-dir minilm
 python examples/embed_texts.py
 

@@ -62,6 +62,7 @@ _import_hook.when_imported("tkinter", _tk_garbage.protect)
 
 # Imported on first use: worker processes import this package too, and don't need a master.
 _LATER = {
+    "adopt": "runs.adopting",
     "command": "programs.command",
     "Executor": "executor.process_pool",
     "Future": "future",
@@ -94,6 +95,7 @@ if _typing.TYPE_CHECKING:
     from pymw.interfaces import MulticoreInterface as MulticoreInterface
     from pymw.master import Master as Master
     from pymw.programs.command import command as command
+    from pymw.runs.adopting import adopt as adopt
     from pymw.runs.loaded import load_run as load_run
     from pymw.tasks.options import Options as Options
 else:  # otherwise type checkers would take every misspelt name as Any

@@ -78,6 +78,7 @@ class Future(concurrent.futures.Future[T]):
         end: How the task ended; an empty Ending before.
         carried: For each parcel of the call, the SHA-256 of its files by their names.
         skipped: With `files=True`, the entries of listed folders that the call does nothing with.
+        file_digests: The SHA-256 of the files that its call names, as dictionaries by their names.
         originals: In a run, the pymw.files.originals.Originals of the files that the task reads in place.
         writes: With files=True, the places in which the call says that it writes; otherwise None.
     """
@@ -100,6 +101,7 @@ class Future(concurrent.futures.Future[T]):
         "checkpoints",
         "chunk",
         "end",
+        "file_digests",
         "key",
         "options",
         "originals",
@@ -144,6 +146,7 @@ class Future(concurrent.futures.Future[T]):
         self.end = _nothing
         self.carried: tuple[Mapping[str, str], ...] = ()
         self.originals: tuple[Any, ...] = ()
+        self.file_digests: tuple[dict[str, str], ...] = ()
         self.writes: Any = None
         self.skipped: Container[str] = ()
         self._reports: Reports | None = None

@@ -26,6 +26,11 @@ NOT_RUN = [
     ("docs/scientists/interfaces.md", "py -m venv", "needs PowerShell"),
     ("docs/scientists/gpu.md", "import numpy", "needs a GPU; tests/gpu has software devices"),
     ("docs/scientists/guide-model.md", "", "needs a pretrained model; tests/libraries/test_models.py has it"),
+    (
+        "docs/scientists/guide-mend.md",
+        "",
+        "needs Ctrl-C; tests/embedded/test_mending.py runs it with a client",
+    ),
     ("docs/scientists/wasi.md", "pymw-package", "builds a Python, which takes minutes; tests/wasi does it"),
     ("docs/owners/browser.md", "", "needs a browser, or a stock server; tests/wasi has a browser"),
     ("docs/owners/embedded-project.md", "pymw project systemd", "changes the computer's services"),

@@ -111,4 +111,5 @@ def test_a_run_repeats_a_task_exactly_if_its_value_may_differ(tmp_path: Path) ->
     assert not is_computed(1, "1", more='  # a comment\n    "A docstring."')
     assert is_computed(2, "1") and is_computed(2, "2") and is_computed(2, "2", "*.csv")
     write(tmp_path, {"program.py": "import json\njson.JSONEncoder.item_separator = '='" + IN_A_RUN})
-    assert "json.JSONEncoder.item_separator, sys.argv has changed" in run(tmp_path, str(log), "2").stderr
+    said = run(tmp_path, str(log), "2").stderr
+    assert "the setting json.JSONEncoder.item_separator and the setting sys.argv have changed" in said

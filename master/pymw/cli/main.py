@@ -17,6 +17,7 @@ from pymw.errors import PyMWError
 _COMMANDS = {
     "pymw.cli.runs": ("runs", "status", "export", "log"),
     "pymw.cli.collect": ("collect",),
+    "pymw.cli.adopt": ("adopt",),
     "pymw.cli.retry": ("cancel", "retry"),
     "pymw.cli.map_command": ("map",),
     "pymw_server.cli.project": ("project",),
@@ -31,8 +32,8 @@ PyMW runs the function calls of a Python program on this computer's cores, on a 
 computers through BOINC. Programs use it with `import pymw`; this command does the work around them.
 
 `pymw project` creates and serves a BOINC project for volunteers. `pymw map` runs any program once for each
-of many arguments. The commands runs, status, export, log, collect, cancel and retry work with a run: the
-tasks and results that a program saves with pymw.Master(run=NAME). You can look at a run at any time."""
+of many arguments. The commands runs, status, export, log, collect, adopt, cancel and retry work with a run:
+the tasks and results that a program saves with pymw.Master(run=NAME). You can look at a run at any time."""
 
 EXAMPLES = """\
 examples:
@@ -48,6 +49,8 @@ examples:
       Show the run's progress and speed, its failures with their causes, and each worker's share.
   pymw collect sweep-7
       Save the results that volunteers have finished since the program has stopped.
+  pymw adopt sweep-7 simulate
+      Let the next start keep the finished values of the function simulate, although you have edited it.
   pymw export sweep-7 --output results.csv
       Write a table with a row for each call, for a spreadsheet.
   pymw export sweep-7 --output results.jsonl

@@ -20,6 +20,11 @@ on their jobs."""
 def add_to(commands: Any) -> None:
     """Add the commands to those of `pymw`."""
     cancel = commands.add_parser("cancel", help="cancel a run's unfinished jobs on volunteers' computers")
+    cancel.add_argument(
+        "--earlier-versions",
+        action="store_true",
+        help="cancel only the calls of functions that you have edited since; keep their finished values",
+    )
     cancel.set_defaults(command=_cancel)
     retry = commands.add_parser("retry", help="run the failed tasks of a run again", description=RETRY)
     retry.add_argument("--failed", action="store_true", required=True, help="select the failed tasks")
@@ -31,6 +36,10 @@ def add_to(commands: Any) -> None:
 
 def _cancel(options: argparse.Namespace) -> int:
     folder = run_folder.find(options.run)
+    if options.earlier_versions:
+        number = again.withdraw_earlier(folder, chosen(options))
+        print(f"{counted(number, 'task')} of earlier versions cancelled.")
+        return OK
     number = again.withdraw(folder, chosen(options))
     print(f"{counted(number, 'task')} cancelled; the program's next start runs cancelled tasks again.")
     return OK

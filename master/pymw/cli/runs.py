@@ -17,6 +17,7 @@ from pymw_packager.command import FAILED, FAULTY, OK
 from pymw_packager.plurals import counted
 from pymw_packager.user_path import user_path
 
+from pymw.errors import RunError
 from pymw.runs import run_folder, run_status
 from pymw.system import files
 from pymw.terminal import as_path, typed, visible
@@ -167,7 +168,10 @@ def _umask() -> int:
 def _log(options: argparse.Namespace) -> int:
     from pymw.runs.loaded import load_run
 
-    task = load_run(options.run, all_versions=True).task(options.task)
+    try:
+        task = load_run(options.run).task(options.task)
+    except RunError:  # only the first has the copies of adopted values, and only the second has old versions
+        task = load_run(options.run, all_versions=True).task(options.task)
     print(visible(_described(task)), file=sys.stderr)
     for stream, text in ((sys.stdout, task.stdout), (sys.stderr, task.stderr), (sys.stderr, task.traceback)):
         if text:

@@ -85,6 +85,10 @@ _MAX_HANDED_OVER = 100_000  # tasks in one call of the interface
 _HOPELESS = (ending.UNLOADABLE, ending.UNRETURNABLE, ending.UNREAD)
 
 
+class ChunkRefused(Exception):
+    """A run needs a task for each call of a chunk, because it has adopted values for some of them."""
+
+
 class SpotChecks(Protocol):
     """Compares some values with this computer's (pymw.spot_checks)."""
 

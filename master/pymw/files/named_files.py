@@ -118,6 +118,7 @@ class _Reading:
     Attributes:
         stamps: Differs after any change of them.
         key: Depends on their names and contents.
+        digests: The SHA-256 of those that the key covers, by their names.
         parcel: The small ones; None if there are none, or if tasks read the originals.
         large: The others.
         modules: The program's modules that they name, as a file of settings may.
@@ -127,6 +128,7 @@ class _Reading:
 
     stamps: object
     key: bytes = b""
+    digests: dict[str, str] = field(default_factory=dict)
     parcel: Parcel | None = None
     large: dict[str, Path] = field(default_factory=dict)
     modules: frozenset[str] = frozenset()
@@ -279,6 +281,7 @@ class NamedFiles:
             of_call = [self._read_argument(each, search, shared, in_place, all_texts) for each in named]
             readings = [shared.reading, *of_call]
             keys = [reading.key for reading in readings if reading.key]
+            task.file_digests = tuple(reading.digests for reading in readings)
             modules = function.modules | named_modules.find(texts, (), plain.mentions)
             modules = modules.union(*(reading.modules for reading in readings))
             _require_values(modules.difference(task.options.modules), plain)
@@ -463,7 +466,8 @@ class NamedFiles:
         # Files that are not sent count, too: tasks in the program's folder read them.
         hashed = reading.parcel or reading.originals
         keyed = {name: path for name, path in files.paths.items() if name not in files.unkeyed}
-        reading.key = _key_of(keyed, hashed.digests if hashed else {})
+        reading.digests = _digests_of(keyed, hashed.digests if hashed else {})
+        reading.key = parcels.key_of(reading.digests) if keyed else b""
         self._recent_readings.append(reading)
         return reading
 
@@ -637,13 +641,12 @@ def _find(search: Search, named_paths: list[NamedPath], in_place: bool = False) 
     return files
 
 
-def _key_of(files: Mapping[str, Path], known: Mapping[str, str]) -> bytes:
-    """Return the key of files, given the SHA-256 of those that have just been read; b"" for no files."""
+def _digests_of(files: Mapping[str, Path], known: Mapping[str, str]) -> dict[str, str]:
+    """Return the SHA-256 of files by their names, given that of those that have just been read."""
     try:
-        digests = {name: known.get(name) or data_files.sha256(path) for name, path in files.items()}
+        return {name: known.get(name) or data_files.sha256(path) for name, path in files.items()}
     except OSError as error:
         raise ArgumentError(f"the file {error.filename} cannot be read: {error.strerror}") from error
-    return parcels.key_of(digests) if digests else b""
 
 
 def _require_values(modules: frozenset[str], code: CodeBundle) -> None:

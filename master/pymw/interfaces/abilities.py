@@ -363,6 +363,20 @@ class OutlivesProgram(ABC):
         """
         self.close()
 
+    def postpone(self, jobs: Sequence[str]) -> bool:
+        """Put jobs of earlier programs behind all others; return whether their place has such an order.
+
+        Raises PyMWError, OSError.
+        """
+        return False
+
+    def cancel_left(self, jobs: Sequence[str], only_unsent: bool) -> set[str]:
+        """Cancel jobs of earlier programs unless they are done, and return them. Raises PyMWError, OSError.
+
+        It may be called without `open`.
+        """
+        return set()
+
     def withdraw(self, left: Collection[str]) -> None:  # noqa: B027
         """Stop the work with these handles, which earlier programs left. Called instead of `open`."""
 

@@ -13,6 +13,7 @@ from typing import Any, NamedTuple
 from pymw_worker.wrappers.calls import load
 
 from pymw import results
+from pymw.dispatching.dispatcher import ChunkRefused
 from pymw.errors import (
     ArgumentError,
     DoubtError,
@@ -101,7 +102,10 @@ class Tasks:
             return error
 
     def together(self, calls: list[Any]) -> AnyFuture[Any]:
-        """One task for these calls. Raises FunctionError, RuntimeError if the master is closed, RunError."""
+        """One task for these calls.
+
+        Raises FunctionError, RuntimeError if the master is closed, RunError, ChunkRefused.
+        """
         if self.chunk is None:
             return self._submit(self._function, *calls[0])
         for call in calls:
@@ -162,8 +166,8 @@ class MapPiece:
         self._is_chunk = tasks.chunk is not None
         try:
             self._futures = [tasks.together(calls)]
-        except ArgumentError as error:
-            self.refused = error
+        except (ArgumentError, ChunkRefused) as error:
+            self.refused = error if isinstance(error, ArgumentError) else None
             self._is_chunk = False
             self._futures = tasks.each(calls)
         packed = getattr(self._futures[0], "call", None)

@@ -126,6 +126,11 @@ class Command:
         self.inputs: frozenset[str] | None = None
         self.__name__: str = self._local.__name__
 
+    @property
+    def words(self) -> list[str]:
+        """The words of its line, before a call's arguments are filled in."""
+        return self._definition.words
+
     def __call__(self, /, *args: Any, **kwargs: Any) -> SimpleNamespace:
         """Run the program here, in the current folder, and return the same value as a task.
 

@@ -17,7 +17,7 @@ from pymw.interfaces.base import Interface
 from pymw.programs.bundles import old_bundles
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.user_function import UserFunction
-from pymw.runs import own_bundles, places, store
+from pymw.runs import collecting, earlier_calls, own_bundles, places, store
 from pymw.runs.checkpoints import StoredCheckpoints
 from pymw.runs.function_keys import FunctionKeys
 from pymw.runs.record import TaskRecord
@@ -81,6 +81,13 @@ def withdraw(folder: Path, changes: Mapping[str, Any]) -> int:
             kept.release_all()
         StoredCheckpoints(kept).remove_all()
     return len(left)
+
+
+def withdraw_earlier(folder: Path, changes: Mapping[str, Any]) -> int:
+    """Do the same only for the calls of earlier versions, after collecting their finished values."""
+    collecting.collect(folder, changes.get("project_home"))
+    with contextlib.closing(interface_of(folder, changes)) as interface:
+        return earlier_calls.cancel(folder, interface)
 
 
 class Again(RunDispatcher):

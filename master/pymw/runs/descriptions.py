@@ -14,15 +14,12 @@ import json
 import sqlite3
 from collections import defaultdict
 from collections.abc import Iterable
-from functools import partial
-from types import FunctionType
 from typing import Any, NamedTuple
 
 from pymw_packager.parsing import undisturbed
 
 from pymw.programs import notices
-from pymw.programs.bundles import partials
-from pymw.programs.bundles.several_calls import SeveralCalls
+from pymw.programs.changes import traits
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.graph.program import name_of, without_partials
 from pymw.programs.graph.variables import CALLED, INITIALIZER_MODULE
@@ -61,7 +58,7 @@ def row_of(number: int, bundle: CodeBundle, called: Any) -> store.Row:
 
 
 def _describe(bundle: CodeBundle, called: Any) -> Description:
-    function, args, keywords = _taken_apart(called)
+    function, args, keywords = traits.without_wrappers(called)
     parameters = _parameters(function)
     bound = named(parameters, args) | keywords
     small = small_values.of(bound)
@@ -82,21 +79,6 @@ def _describe(bundle: CodeBundle, called: Any) -> Description:
             if not (name in secrets or notices.names_secret(name))
         },
     )
-
-
-def _taken_apart(function: Any) -> tuple[Any, tuple[Any, ...], dict[str, Any]]:
-    """Return the user's function inside PyMW's wrappers and partials, and the arguments that these bind."""
-    args: tuple[Any, ...] = ()
-    keywords: dict[str, Any] = {}
-    while True:
-        if isinstance(function, SeveralCalls):
-            function = function.function
-        elif type(function) is FunctionType and function in partials.wrapped:
-            function = partials.wrapped[function]
-        elif isinstance(function, partial):
-            function, args, keywords = function.func, function.args + args, function.keywords | keywords
-        else:
-            return function, args, keywords
 
 
 def _parameters(function: Any) -> tuple[str, ...]:

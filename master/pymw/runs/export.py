@@ -40,7 +40,7 @@ def _facts(table: Table, task: SavedTask) -> dict[str, Any]:
         attempts=row["attempts"],
         worker=row["worker"],
         computers=task.computers,
-        version=table.versions[row["function"]],
+        version=table.version(task, task.calls[0]),
         variables=json_values.Writer().json(table.variables(task)),
     )
     if task.is_wrapped:

@@ -72,7 +72,7 @@ class FlatTable:
         row = task.row
         error = None if call.error is None else ": ".join(call.error)
         elapsed = None if task.is_shared else row["elapsed"]
-        first = row["number"], call.function, self._table.versions[row["function"]]
+        first = row["number"], call.function, self._table.version(task, call)
         last = call.state, error, ", ".join(task.computers) or None, elapsed, moment(row["finished"])
         return dict(zip([*_FIRST_COLUMNS, *_LAST_COLUMNS], [*first, *last], strict=True))
 

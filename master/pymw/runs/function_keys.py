@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import json
 
-from pymw_packager.warn_once import WarnOnce
-
 from pymw.interfaces import task_imports
 from pymw.programs.changes import fingerprint
 from pymw.programs.code_bundle import CodeBundle
@@ -22,8 +20,6 @@ class FunctionKeys:
     def __init__(self, store: Store, whole_storages: earlier_keys.WholeStorages) -> None:
         self._store = store
         self._whole_storages = whole_storages
-        self._compared: set[str] = set()  # names of functions
-        self._warnings = WarnOnce()
         self._doubts = doubts.Doubts()
         self._last_of_earlier_programs = max(store.functions.values(), default=0)
         self._calls_modules: dict[str, set[bytes]] = {}  # those in the stored bundles, by their entry
@@ -50,9 +46,6 @@ class FunctionKeys:
             key = self._with_other_calls_module(bundle, context) or key
         if key not in self._store.functions:
             key = self._with_whole_storages(bundle, context) or key
-        if bundle.program is not None and bundle.entry not in self._compared:
-            self._compared.add(bundle.entry)
-            self._compare(bundle, key not in self._store.functions)
         if stated := self._other_packages(key, bundle.entry, options):
             key, source = (
                 fingerprint.of_parts([key, stated]),
@@ -155,30 +148,3 @@ class FunctionKeys:
             return None
         key = fingerprint.of_parts([earlier.key, context]) if context else earlier.key
         return key if key in self._store.functions else self._with_other_calls_module(earlier, context)
-
-    def _compare(self, bundle: CodeBundle, is_new: bool) -> None:
-        """Name the settings and variables of modules that differ from the last program's, such as a time."""
-        assert bundle.program is not None
-        entry, now = bundle.entry, fingerprint.of_variables(bundle.program)
-        before = self._replace(f"variables of {entry!a}", now)
-        changed = [name for name in now if name in before and before[name] != now[name]]
-        if is_new and changed:
-            self._warnings.warn(
-                f"computing {entry} again, because {', '.join(changed)} has changed: if a variable "
-                "has another value at each start, move it into the program's own file"
-            )
-        now = fingerprint.of_settings(bundle.settings)
-        before = self._replace(f"settings of {entry!a}", now)
-        changed = sorted(name for name in {*now, *before} if before.get(name) != now.get(name))
-        if is_new and changed:
-            self._warnings.warn(
-                f"computing {entry} again, because the setting {', '.join(changed)} has changed, or is newly "
-                "made in one of the program's modules"
-            )
-
-    def _replace(self, name: str, now: dict[str, str]) -> dict[str, str]:
-        """Store keys in the run; return those that it had, or the same if it had none."""
-        stored, text = self._store.setting(name), json.dumps(now, separators=(",", ":"))
-        if text != stored:
-            self._store.set(name, text)
-        return dict(json.loads(stored or text))

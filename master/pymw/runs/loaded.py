@@ -17,12 +17,14 @@ from pymw.files import parcels
 from pymw.runs import flat_table, json_values, record, run_folder, store, table
 from pymw.runs.run_folder import error_context
 from pymw.runs.saved_doubts import SavedDoubts
-from pymw.tasks import ending, wrong_values
+from pymw.runs.versions import Numbers
+from pymw.tasks import ending, log_facts, wrong_values
 from pymw.tasks.ending import Ending
 
-_TASKS = """
-SELECT number, name, state, attempts, submitted, started, finished, elapsed, worker, function
-FROM {tasks} JOIN functions ON functions.id = function ORDER BY number
+_TASKS = f"""
+SELECT number, name, state, attempts, submitted, started, finished, elapsed, worker, function,
+    (SELECT {store.ADOPTED_IN_SQL} FROM endings WHERE task = number)
+FROM {{tasks}} JOIN functions ON functions.id = function ORDER BY number
 """
 _CONTENTS = """
 SELECT number, arguments, status, log, data FROM tasks LEFT JOIN endings ON endings.task = number
@@ -47,7 +49,7 @@ class KeptTask:
         finished: The Unix time at which the program got its value or error; None before.
         elapsed: Its run time in seconds; None before the end.
         worker: The worker that ran it, such as "computer 7"; None before.
-        version: The function's version in this run, starting at 1: each edit creates a new one.
+        version: The version of the function that has computed it, starting at 1: each edit creates one.
     """
 
     def __init__(self, run: Run, row: Sequence[Any]) -> None:
@@ -61,7 +63,9 @@ class KeptTask:
         self.finished: float | None = row[6]
         self.elapsed: float | None = row[7]
         self.worker: str | None = row[8]
-        self.version: int = run.versions[row[9]]
+        self.version: int = run.versions.of(row[9])
+        if row[10] is not None:
+            _, self.version = log_facts.adopted_from({log_facts.ADOPTED: row[10]})
 
     @property
     def args(self) -> tuple[Any, ...]:
@@ -132,10 +136,8 @@ class Run(Sequence[KeptTask]):
         weakref.finalize(self, self._connection.close)
         self._last = 0, Ending(ending.LOST)  # number and ending of the last task that was read
         with error_context(self.folder, "read"):
-            self.versions = table.versions(
-                self._connection.execute("SELECT id, name FROM functions ORDER BY id")
-            )
-            tasks = _TASKS.format(tasks="tasks" if all_versions else "newest")
+            self.versions = Numbers(self._connection)
+            tasks = _TASKS.format(tasks="computed" if all_versions else "newest")
             self._tasks = [KeptTask(self, row) for row in self._connection.execute(tasks)]
 
     @overload

@@ -147,6 +147,14 @@ def taken_back(folder: Path, cancelled: int) -> str:
     )
 
 
+def not_awaited(folder: Path, left: int) -> str:
+    """Return the last message about the tasks of earlier versions that stay in the project."""
+    return visible(
+        f"no start waits for the {counted(left, 'task')} of earlier versions that the project still has: "
+        f"cancel only these with `pymw cancel {_typed(folder)} --earlier-versions`"
+    )
+
+
 def farewell(folder: Path, left: int, dependence: Dependence) -> str:
     """Return the last message of a program that leaves `left` tasks in the project; it may be empty."""
     waiting = counted(dependence.calls, "call waits", "calls wait")
@@ -163,11 +171,3 @@ def farewell(folder: Path, left: int, dependence: Dependence) -> str:
     if dependence.reasons:
         message += f". The run still needs this program: {'; '.join(dependence.reasons)}"
     return message
-
-
-def outdated(folder: Path, function: str, calls: int) -> str:
-    """Return the warning that the project has calls of an earlier version of a function."""
-    return visible(
-        f"the project still has {counted(calls, 'call')} of an earlier version of {function}: if you no "
-        f"longer need that work, stop this program, and withdraw it with `pymw cancel {_typed(folder)}`"
-    )

@@ -108,6 +108,7 @@ class TaskRecord:
         has_value: Whether the run has a value of it that cannot be used now, but must not be lost.
         surroundings: The program's folder and variables when it was submitted.
         missing_input: A file that its saved value has read, and that is missing now; "" for none.
+        use: What edits.py knows of its function; None for a task of `pymw retry`.
     """
 
     __slots__ = (
@@ -127,6 +128,7 @@ class TaskRecord:
         "priority",
         "submitted",
         "surroundings",
+        "use",
     )
 
     def __init__(self, key: bytes, submitted: float, function: int, arguments: bytes) -> None:
@@ -140,6 +142,7 @@ class TaskRecord:
         self.arguments: bytes | None = arguments
         self.handle = self.missing_input = ""
         self.surroundings = _NOWHERE
+        self.use: Any = None
         self.handed = self.has_value = self.is_collected = False
 
 

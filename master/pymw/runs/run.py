@@ -14,7 +14,6 @@ raises its error, but stays handed over in the run: so its job and its result st
 
 from __future__ import annotations
 
-import hashlib
 import json
 import logging
 import threading
@@ -53,10 +52,12 @@ from pymw.runs import (
     record,
     run_folder,
     store,
+    task_keys,
     unkeyed,
 )
 from pymw.runs.checkpoints import StoredCheckpoints
 from pymw.runs.collected import Collected
+from pymw.runs.edits import Edits, Services, Submitted
 from pymw.runs.function_keys import FunctionKeys
 from pymw.runs.inputs import Inputs
 from pymw.runs.left_calls import LeftCalls
@@ -76,15 +77,6 @@ log = logging.getLogger("pymw")
 
 _LARGEST_CODE = 64 << 20  # the largest code bundle that is saved, for `pymw retry`
 _QUIET = 0.05  # seconds without a call that is submitted or cancelled, after which the last one has come
-_SIZE = 16  # bytes of a task's key: enough to be unique for any number of tasks that fit on a disk
-
-
-def _short_hash(data: bytes) -> bytes:
-    return hashlib.sha256(data).digest()[:_SIZE]
-
-
-def _task_key(call_key: bytes, ordinal: int) -> bytes:
-    return _short_hash(call_key + ordinal.to_bytes(8, "big"))
 
 
 class RunDispatcher(Dispatcher):
@@ -124,7 +116,6 @@ class RunDispatcher(Dispatcher):
         self._keys: FunctionKeys | None = None
         self._known: dict[bytes, tuple[bytes, int]] = {}  # functions that this program has called
         self._joblib_parameters = descriptions.JoblibParameters()
-        self._new_names: set[str] = set()  # of those that the run did not have
         self._recorder = Recorder(self._store, self.settle, self._give_up)
         self._keep_origin(interface)
         interface.hash_seed = self._store.hash_seed
@@ -137,8 +128,11 @@ class RunDispatcher(Dispatcher):
             self._collected = Collected(self._store)
             self._inputs = Inputs(self._store, self._recorder)
             self._whole_storages = earlier_keys.WholeStorages(self._store)
+            services = Services(self._find, self.reader, self._new_number, self._renew)
+            self._edits = Edits(self._store, self._recorder, interface, services, self.is_program)
             super().__init__(interface, match, files)
             self.checkpoints = checkpoints
+            self._edits.open()
         except BaseException:
             self._recorder.close()
             raise
@@ -197,17 +191,18 @@ class RunDispatcher(Dispatcher):
             )
         with self._naming:
             key, function = self._function(bundle, task.options, task.work.function)
-        rest = unkeyed.names_of_markers(bundle, args, kwargs) + files
-        call_key = _short_hash(key + fingerprint.of_call(args, kwargs) + rest)
+        markers = unkeyed.names_of_markers(bundle, args, kwargs)
+        parts = task_keys.CallParts(fingerprint.of_call(args, kwargs), markers, files)
+        call_key = task_keys.of_call(key, parts)
         if earlier := self._whole_storages.of_call(function, args, kwargs):
-            earlier_key = _short_hash(key + earlier + rest)
-            if self._store.find(_task_key(earlier_key, 0)):
+            earlier_key = task_keys.of_call(key, parts._replace(arguments=earlier))
+            if self._store.find(task_keys.of_task(earlier_key, 0)):
                 call_key = earlier_key
         with self._naming:
             if (task.options.outputs or implied_of(task)) and not self._has_files:
                 self._prepare_files()
         identity, is_repeated = self._calls.identify(call_key)
-        task.key = _task_key(call_key, identity.ordinal)
+        task.key = task_keys.of_task(call_key, identity.ordinal)
         task.record = TaskRecord(task.key, task.submitted, function, call)
         self._inputs.note_submission(task.record, bundle)
         if self._adopts:  # only marks need it
@@ -215,6 +210,8 @@ class RunDispatcher(Dispatcher):
             task.record.priority = task.options.priority
             # Postponing the marked calls is not enough: the rest of this map may take them over.
             task.record.overtakes = self._calls.count_marked() > 0
+        if not self._closing:
+            self._edits.look_at(Submitted(task, bundle, args, kwargs, parts))
 
     def _prepare_files(self) -> None:
         """Find the folder for output files, and remove the leftovers of killed programs."""
@@ -241,7 +238,6 @@ class RunDispatcher(Dispatcher):
         numbers, (key, source) = self._store.functions, self._keys.find(bundle, options, context)
         rows: list[tuple[Change, store.Row]] = []
         if key not in numbers:
-            self._warn_of_earlier_versions(bundle)
             numbers[key] = max(numbers.values(), default=0) + 1
             rows.append((Change.FUNCTION, (numbers[key], key, store.sqlite_text(bundle.entry))))
             if len(bundle.data) + len(bundle.whole_function) <= _LARGEST_CODE:
@@ -255,16 +251,6 @@ class RunDispatcher(Dispatcher):
             places.note(self._store, numbers[key], options.place)
         self._recorder.write(*rows, (Change.USE, (numbers[key], self._store.program)))
         return self._known.setdefault(known_as, (key, numbers[key]))
-
-    def _warn_of_earlier_versions(self, new: CodeBundle) -> None:
-        """Warn, once for each name, if the project still has calls of a function that has been edited."""
-        if not self._adopts or self._store.empty or new.entry in self._new_names:
-            return
-        self._new_names.add(new.entry)
-        in_use = {number for _, number in self._known.values()}
-        left = self._store.left_by_function(new.entry)
-        if calls := sum(count for function, count in left.items() if function not in in_use):
-            log.warning("%s", promise.outdated(self._store.shown_folder, new.shown_name, calls))
 
     def add(self, task: Task) -> Task:
         """Queue a task, unless its value is saved already; return it, or the marked task that it repeats.
@@ -307,7 +293,7 @@ class RunDispatcher(Dispatcher):
 
     def _find(self, record: TaskRecord) -> StoredTask | None:
         """Return the run's row for a task, if it has one. Raises RunError."""
-        if self._closing or (self._store.empty and not record.is_repeated):
+        if self._closing or (self._store.empty and not record.is_repeated and not self._edits.is_adopting):
             return None
         if record.is_repeated and self._is_stale:
             self._is_stale = False
@@ -378,10 +364,13 @@ class RunDispatcher(Dispatcher):
         if self.may_have_values and not self._closing:
             self._interface.check(task)
 
-    def _add_new(self, task: Task, record: TaskRecord) -> None:
+    def _new_number(self) -> int:
         with self._naming:
-            record.number = self._store.next_number
             self._store.next_number += 1
+            return self._store.next_number - 1
+
+    def _add_new(self, task: Task, record: TaskRecord) -> None:
+        record.number = self._new_number()
         super().add(task)
         self._recorder.new(record)
 
@@ -432,24 +421,26 @@ class RunDispatcher(Dispatcher):
             log.warning("output files of %s no longer exist: running it again", task.work.name)
             return False
         if changed := end.facts.get(log_facts.CHANGED_INPUT):
-            message = f"computing {task.work.name} again, because {changed} changed while it waited or ran"
-            self._warnings.warn(terminal.visible(message), topic=(log_facts.CHANGED_INPUT, "again"))
-            return False
+            return self._edits.overrules(task, end, f"the file {changed}")
         if edited := unkeyed.edited_module(end, task.bundle):
-            self._warnings.warn(f"computing {task.work.name} again, because the module {edited} has changed")
-            return False
+            return self._edits.overrules(task, end, f"the module {edited}")
         return self._has_same_inputs(task, end)
 
     def _has_same_inputs(self, task: Task, end: Ending) -> bool:
-        """Return whether what an earlier program's call has read is unchanged."""
-        if change := self._inputs.change_of(task, end):
-            message = f"computing {task.work.name} again, because {change} has changed"
-            self._warnings.warn(terminal.visible(message), topic=(log_facts.INPUTS, task.work.name))
-        return change is None
+        """Return whether what an earlier program's call has read is unchanged, or the user adopts it."""
+        change = self._inputs.change_of(task, end)
+        return change is None or self._edits.overrules(task, end, str(change))
+
+    def _renew(self, task: Task, end: Ending) -> None:
+        """Make an adopted ending hold for its inputs and modules as they are now."""
+        end.facts.pop(log_facts.CHANGED_INPUT, None)
+        unkeyed.renew_modules(end)
+        self._inputs.renew(task, end)
 
     def close(self) -> None:
         """Accept no more tasks, stop the running ones, close the interface, and release the run."""
         self._account.close()
+        self._edits.close()
         super().close()
         if self._collected.has_any:
             with suppress(RunError):
@@ -462,6 +453,7 @@ class RunDispatcher(Dispatcher):
     def forget(self) -> None:
         """Drop tasks, interface and run in a fork: they belong to the parent process."""
         super().forget()
+        self._edits.forget()
         self._store.forget()
 
     @property
@@ -488,8 +480,13 @@ class RunDispatcher(Dispatcher):
         # The dispatcher may have been stopped while it handed tasks over, so only the run knows their number.
         waiting = sum(not task.done() and task.record.number not in left for task in self.tasks())
         needs = of_maps + replace(of_tasks, calls=waiting)
-        if message := promise.farewell(self._store.shown_folder, len(left), needs):
+        postponed = sum(
+            len(tasks.keys() & left.keys()) for tasks in self._edits.earlier_calls.postponed.values()
+        )
+        if message := promise.farewell(self._store.shown_folder, len(left) - postponed, needs):
             log.warning("%s", message)
+        if postponed:
+            log.warning("%s", promise.not_awaited(self._store.shown_folder, postponed))
         return list(left.values())
 
     def _dependence_of_maps(self) -> Dependence:
@@ -641,8 +638,9 @@ class RunDispatcher(Dispatcher):
             if (end := self._collected.arrival(task, self._interface.has_runtimes)) is None:
                 continue
             task.record.has_value &= end.is_local  # otherwise the program's verdict replaces it
-            # Spot checks on the user's own workers read values as trusted.
-            end.is_saved = not self._interface.on_volunteers
+            # Spot checks on the user's own workers read values as trusted. And they have only the present
+            # code, so they would blame an honest computer for an adopted value.
+            end.is_saved = not self._interface.on_volunteers or log_facts.ADOPTED in end.facts
             self.started(task, log_facts.computer_in(end.facts))
             reports.append((task, end))
         if reports:

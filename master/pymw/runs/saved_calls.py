@@ -45,7 +45,7 @@ class TaskCalls:
 
     def __init__(self, number: int, arguments: _Arguments, own: Description, others: Descriptions) -> None:
         self._number, self._own, self._others = number, own, others
-        self._is_chunk = own.makes_calls is not False and _looks_like_chunk(*arguments)
+        self._is_chunk = own.makes_calls is not False and looks_like_chunk(*arguments)
         self._is_batch = False
         if self._is_chunk:
             load = cache(_loaded)  # the calls may share a large argument
@@ -54,15 +54,12 @@ class TaskCalls:
             self._is_batch = True
             self.calls = [self._of_joblib(*item) for item in items]
         else:
-            self.calls = [self._of_own(*arguments)]
+            self.calls = [self._of_item(arguments)]
         self.is_wrapped = self._is_chunk or self._is_batch
 
     def _of_item(self, arguments: _Arguments) -> Call:
-        match arguments[0]:
-            case (("BatchedCalls", bytes(), int(count), tuple(keywords)), function, *values):
-                by_name = dict(zip(keywords, values[count:], strict=False))  # see executor/joblib_batch.py
-                return self._of_joblib(function, values[:count], by_name)
-        return self._of_own(*arguments)
+        of_joblib = call_of_joblib(arguments[0])
+        return self._of_joblib(*of_joblib) if of_joblib else self._of_own(*arguments)
 
     def _of_own(self, args: Any, kwargs: dict[str, Any]) -> Call:
         own = self._own
@@ -111,12 +108,20 @@ class TaskCalls:
             call.state, call.error = "failed", (_text(kind), _text(message))
 
 
-def _looks_like_chunk(args: Any, kwargs: dict[str, Any]) -> bool:
+def looks_like_chunk(args: Any, kwargs: dict[str, Any]) -> bool:
     """Return whether these are arguments of pymw_worker.wrappers.calls.Calls, as a map gives them."""
     match args:
         case (list(items), None, bool()) if items and not kwargs:
             return all(map(_is_item, items))
     return False
+
+
+def call_of_joblib(args: Any) -> tuple[Any, Any, dict[str, Any]] | None:
+    """Return function, args and kwargs, if these are arguments of executor/joblib_batch.py's `one_call`."""
+    match args:
+        case (("BatchedCalls", bytes(), int(count), tuple(keywords)), function, *values):
+            return function, values[:count], dict(zip(keywords, values[count:], strict=False))
+    return None
 
 
 def _is_item(item: Any) -> bool:

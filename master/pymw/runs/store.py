@@ -5,7 +5,8 @@ lose committed data; a power failure may lose the last commits, but never damage
 
 Users may read the database with other tools, so its tables are a format:
 
-    functions  a row for each version of a function
+    functions  a row for each key of a function
+    traits     the user's function in such a row, with its version, and the digests of its parts (versions.py)
     tasks      state is 0 waiting, 1 started, 2 finished or 3 failed; the times are unix times, and elapsed is
                in seconds; handle is the interface's text for the task; arguments is a pickle
     endings    log is JSON, and names the output files (record.py); data is the pickled value or exception;
@@ -17,6 +18,8 @@ Users may read the database with other tools, so its tables are a format:
     collected  the findings (JSON) and reports of a job whose results wait for a program (collected.py)
     checkpoints  the identifier of an unfinished call with the option shared_disk, by its task's key
     inputs     texts by name about what calls have read (docs/contributors/formats.md)
+    split_chunks  the keys of chunks whose calls are single tasks, because some were adopted (adoption.py)
+    with_files    the last task of a call that names files, and their digests, by a key without these
     settings   texts by name, such as the workers' hash seed, how the interface was made, and descriptions.py
 """
 
@@ -31,7 +34,7 @@ from collections.abc import Container, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from enum import Enum
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from pymw.errors import RunError
 from pymw.programs.changes import hash_seed
@@ -42,12 +45,15 @@ from pymw.system.claims import ClaimedConnection
 from pymw.system.files import sqlite_address, sync_fully, transaction
 from pymw.tasks import call_handles, log_facts
 from pymw.tasks.ending import Ending
+from pymw.tasks.log_facts import ADOPTED
 
 WAITING, HANDED, FINISHED, FAILED = range(4)
 STATES = {WAITING: "waiting", HANDED: "running", FINISHED: "finished", FAILED: "failed"}
 NEEDS_PROGRAM = "needs program"  # the setting with the last program's Dependence, as JSON
 SPOT_CHECKS = "spot checks"  # the setting with the line about the last program's spot checks
 LARGEST = 1_000_000_000 - 65_536  # bytes of a row: SQLite's own limit, minus some space for the other columns
+# The fact `adopted` in the column `log`, or NULL. Only the logs that may have it are parsed.
+ADOPTED_IN_SQL = f"""CASE WHEN INSTR(log, '"{ADOPTED}": ') THEN JSON_EXTRACT(log, '$.facts.{ADOPTED}') END"""
 
 _SCHEMA = f"""
 BEGIN IMMEDIATE;
@@ -87,15 +93,31 @@ _AWAITED = f"""SELECT number FROM tasks LEFT JOIN endings ON task = number
     WHERE state = {HANDED} OR INSTR(log, '"{log_facts.COLLECTED}": ')"""
 
 _SETTINGS = "CREATE {}TABLE IF NOT EXISTS settings (name TEXT PRIMARY KEY, value TEXT NOT NULL)"
+_TRAITS = "CREATE {}TABLE IF NOT EXISTS traits (function INTEGER, name TEXT, version INTEGER, fields TEXT)"
 # The last program that called each function. Each version of a function in the program's text is a row.
 _USES = "CREATE {}TABLE IF NOT EXISTS uses (function INTEGER PRIMARY KEY, program INTEGER NOT NULL)"
 # The tasks of the newest versions: of all functions with the same name, those that the last program called.
+# A row without traits has only the name of its callable, which is "partial" for every partial.
 _NEWEST = """
 CREATE TEMP VIEW newest AS WITH
-    known AS (SELECT id, name, IFNULL(program, 0) AS program FROM functions LEFT JOIN uses ON function = id),
-    latest AS (SELECT name, MAX(program) AS program FROM known GROUP BY name)
-SELECT * FROM tasks WHERE function IN (SELECT id FROM known JOIN latest USING (name, program))
+    known AS (
+        SELECT id, functions.name AS entry, traits.name AS own, IFNULL(traits.name, functions.name) AS name,
+            IFNULL(program, 0) AS program
+        FROM functions LEFT JOIN uses ON uses.function = id LEFT JOIN traits ON traits.function = id),
+    by_name AS (SELECT name, MAX(program) AS program FROM known GROUP BY name),
+    by_entry AS (SELECT entry, MAX(program) AS latest FROM known GROUP BY entry)
+SELECT * FROM tasks WHERE function IN (
+    SELECT id FROM known JOIN by_name USING (name, program) JOIN by_entry USING (entry)
+    WHERE own IS NOT NULL OR program = latest)
 """
+# The tasks of all versions. Each value is there once, in the version that has computed it.
+_COMPUTED = f"""
+CREATE TEMP VIEW computed AS SELECT * FROM tasks
+WHERE NOT EXISTS (SELECT 1 FROM endings WHERE task = number AND {ADOPTED_IN_SQL} IS NOT NULL)
+"""
+_COPY = f"""INSERT OR REPLACE INTO tasks
+    (number, key, function, arguments, state, attempts, submitted, started, finished, elapsed, worker)
+SELECT ?, ?, ?, ?, {FINISHED}, attempts, submitted, ?, finished, ?, worker FROM tasks WHERE number = ?"""
 
 Row = tuple[Any, ...]
 
@@ -112,6 +134,16 @@ class StoredTask:
     has_value: bool
 
 
+class Copy(NamedTuple):
+    """A task that gets the ending of another one's call."""
+
+    number: int
+    key: bytes
+    function: int
+    arguments: bytes
+    end: Ending
+
+
 class Change(Enum):
     """The kinds of rows that a recorder writes. One write has them in this order: later ones prevail."""
 
@@ -119,6 +151,8 @@ class Change(Enum):
     CODE = "INSERT OR IGNORE INTO code (function, bundle, options) VALUES (?, ?, ?)"
     USE = "INSERT OR REPLACE INTO uses (function, program) VALUES (?, ?)"
     SOURCE = "INSERT OR IGNORE INTO sources (source, function, python) VALUES (?, ?, ?)"  # by lasting key
+    TRAITS = "INSERT INTO traits (function, name, version, fields) VALUES (?, ?, ?, ?)"
+    WITH_FILES = "INSERT OR REPLACE INTO with_files (call, task, program, files) VALUES (?, ?, ?, ?)"
     SETTING = "INSERT OR REPLACE INTO settings (name, value) VALUES (?, ?)"
     INPUT = "INSERT OR REPLACE INTO inputs (name, text) VALUES (?, ?)"
     NEW = """INSERT INTO tasks (number, key, function, state, attempts, submitted, arguments)
@@ -143,6 +177,7 @@ class Store:
     """The database of this program's run. One thread writes, others look up tasks.
 
     Attributes:
+        adopts: As given.
         empty: Whether it had no tasks when it was opened.
         next_number: For the first new task.
         program: The number of this program among those that have used the run.
@@ -159,6 +194,7 @@ class Store:
             is_program: Whether the program submits its tasks again; otherwise all tasks are kept.
         """
         run_folder.check(folder)
+        self.adopts = adopts
         self._given_folder = folder
         with error_context(folder, "written"):
             self.folder = folder.absolute()  # the program may change its directory
@@ -223,6 +259,11 @@ class Store:
         write(_SETTINGS.format(""))
         write("CREATE TABLE IF NOT EXISTS code (function INTEGER PRIMARY KEY, bundle BLOB, options TEXT)")
         write(_USES.format(""))
+        write(_TRAITS.format(""))
+        write("CREATE TABLE IF NOT EXISTS split_chunks (key BLOB PRIMARY KEY)")
+        write(
+            "CREATE TABLE IF NOT EXISTS with_files (call BLOB PRIMARY KEY, task BLOB, program INT, files TEXT)"
+        )
         write("CREATE TABLE IF NOT EXISTS sources (source BLOB PRIMARY KEY, function INTEGER, python TEXT)")
         write("CREATE TABLE IF NOT EXISTS jobs (name TEXT PRIMARY KEY, terms TEXT NOT NULL)")
         write("CREATE TABLE IF NOT EXISTS checkpoints (key BLOB PRIMARY KEY, identifier TEXT NOT NULL)")
@@ -421,11 +462,84 @@ class Store:
             WHERE state = {HANDED} AND handle > '' AND {_HAS_VALUE} IS NOT 1 ORDER BY number"""
         return self._rows(query)
 
-    def left_by_function(self, name: str) -> dict[int, int]:
-        """Return how many tasks an interface still has of each function with this name. Raises RunError."""
-        query = f"""SELECT function, COUNT(*) FROM tasks JOIN functions ON id = function
-            WHERE name = ? AND state = {HANDED} AND handle > '' GROUP BY function"""
-        return dict(self._rows(query, sqlite_text(name)))
+    def left_by_function(self) -> list[tuple[int, int, str]]:
+        """Return function, number and handle of the tasks that have not ended. Raises RunError."""
+        return self._rows(
+            f"SELECT function, number, handle FROM tasks WHERE state = {HANDED} AND handle > ''"
+        )
+
+    def release(self, tasks: Iterable[int]) -> None:
+        """Record that the interface no longer has these tasks. Raises RunError."""
+        self.write(defaultdict(list, {Change.RELEASE: [(number,) for number in tasks]}))
+
+    def traits(self) -> list[tuple[int, str, int, int, str | None]]:
+        """Return each function's id, name and last program, with its version and traits. Raises RunError."""
+        return self._rows("""SELECT id, functions.name, IFNULL(program, 0), version, fields FROM functions
+            LEFT JOIN uses ON uses.function = id LEFT JOIN traits ON traits.function = id ORDER BY id""")
+
+    def functions_with_results(self) -> frozenset[int]:
+        """Return the ids of the functions that have values, or may still get some. Raises RunError."""
+        query = f"""SELECT DISTINCT function FROM tasks
+            WHERE state = {FINISHED} OR (state = {HANDED} AND handle > '')"""
+        return frozenset(function for (function,) in self._rows(query))
+
+    def finished_by_function(self) -> dict[int, list[int]]:
+        """Return the numbers of the tasks that have a value, by their functions' ids. Raises RunError."""
+        tasks: dict[int, list[int]] = {}
+        query = f"SELECT function, number FROM tasks WHERE state = {FINISHED} OR {_HAS_VALUE} ORDER BY number"
+        for function, number in self._rows(query):
+            tasks.setdefault(function, []).append(number)
+        return tasks
+
+    def arguments(self, number: int) -> bytes:
+        """Return the pickle of a task's arguments; b"" if the task is gone. Raises RunError."""
+        rows = self._rows("SELECT arguments FROM tasks WHERE number = ?", number)
+        return bytes(rows[0][0]) if rows else b""
+
+    def copy_task(self, original: int, copy: Copy, removes_original: bool) -> None:
+        """Save a finished task with the worker and the times of another one. Raises RunError."""
+        end = copy.end
+        elapsed = end.log.get("elapsed")
+        ending_row = copy.number, end.status, "", "", ending_json(end), end.data, end.origin or None
+        with error_context(self.folder, "written"), self._writing:
+            with transaction(self._writer):
+                self._writer.execute(_COPY, (*copy[:4], end.started, elapsed, original))
+                self._writer.execute(Change.ENDING.value, ending_row)
+                self._remove([original] if removes_original and original != copy.number else [])
+            self._keep_log()
+
+    def replace_log(self, number: int, end: Ending) -> None:
+        """Save an ending's facts again. Raises RunError."""
+        with error_context(self.folder, "written"), self._writing:
+            self._writer.execute("UPDATE endings SET log = ? WHERE task = ?", (ending_json(end), number))
+
+    def remove_tasks(self, numbers: list[int]) -> None:
+        """Remove tasks with their endings. Raises RunError."""
+        with error_context(self.folder, "written"), self._writing, transaction(self._writer):
+            self._remove(numbers)
+
+    def _remove(self, numbers: list[int]) -> None:
+        for number in numbers:
+            self._writer.execute("DELETE FROM tasks WHERE number = ?", (number,))
+            self._writer.execute("DELETE FROM endings WHERE task = ?", (number,))
+
+    def split_chunks(self) -> frozenset[bytes]:
+        """Return the keys that `split_chunk` has saved. Raises RunError."""
+        return frozenset(key for (key,) in self._rows("SELECT key FROM split_chunks"))
+
+    def split_chunk(self, key: bytes) -> None:
+        """Record that single tasks replace a chunk, and remove its own task. Raises RunError."""
+        stored = self.find(key)
+        with error_context(self.folder, "written"), self._writing, transaction(self._writer):
+            self._writer.execute("INSERT OR IGNORE INTO split_chunks VALUES (?)", (key,))
+            self._remove([stored.number] if stored else [])
+
+    def earlier_files(self, call: bytes) -> dict[str, str] | None:
+        """Return the files with which an earlier program has got a call's last value. Raises RunError."""
+        query = f"""SELECT files FROM with_files JOIN tasks ON key = task
+            WHERE call = ? AND program < ? AND state = {FINISHED}"""
+        rows = self._rows(query, call, self.program)
+        return json.loads(rows[0][0]) if rows else None
 
     def has_files_in(self, folder: Path) -> bool:
         """Return whether a task has output files in this folder. Raises RunError."""
@@ -455,7 +569,7 @@ def _connect(folder: Path) -> sqlite3.Connection:
 def open_to_read(folder: Path) -> sqlite3.Connection:
     """Return a read-only connection, even while another program writes. Raises RunError.
 
-    Its view `newest` has the tasks of the newest versions of functions.
+    Its view `newest` has the tasks of the newest versions of functions, and `computed` those of all.
     """
     run_folder.refuse_project(folder)
     run_folder.check(folder)
@@ -473,10 +587,11 @@ def open_to_read(folder: Path) -> sqlite3.Connection:
         connection.close()
         raise RunError(f"the run {folder} is empty: the program that created it ended immediately")
     with error_context(folder, "read"):
-        for table, creation in (("uses", _USES), ("settings", _SETTINGS)):
+        for table, creation in (("uses", _USES), ("traits", _TRAITS), ("settings", _SETTINGS)):
             if not connection.execute("SELECT 1 FROM sqlite_master WHERE name = ?", (table,)).fetchone():
                 connection.execute(creation.format("TEMP "))  # an earlier version created the run
         connection.execute(_NEWEST)
+        connection.execute(_COMPUTED)
     return connection
 
 

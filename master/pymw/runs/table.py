@@ -6,7 +6,7 @@ import contextlib
 import datetime
 import json
 import sqlite3
-from collections import Counter, defaultdict
+from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
@@ -17,6 +17,7 @@ from pymw.runs import json_values, store
 from pymw.runs.descriptions import Descriptions
 from pymw.runs.run_folder import error_context
 from pymw.runs.saved_calls import Call, TaskCalls
+from pymw.runs.versions import Numbers
 from pymw.tasks import log_facts, wrong_values
 from pymw.tasks.ending import Ending
 
@@ -27,6 +28,11 @@ SELECT tasks.number, function, name, arguments, state, attempts, submitted, star
 FROM {{tasks}} AS tasks JOIN functions ON functions.id = function
     LEFT JOIN endings ON endings.task = tasks.number AND state >= {store.FINISHED}
 WHERE tasks.number > ? ORDER BY tasks.number LIMIT {_AT_ONCE}
+"""
+# The fact of an adopted value begins with the id of its function.
+_COMPUTING_FUNCTIONS = f"""
+SELECT DISTINCT IFNULL(CAST({store.ADOPTED_IN_SQL} AS INTEGER), function)
+FROM {{tasks}} LEFT JOIN endings ON task = number
 """
 
 
@@ -52,6 +58,17 @@ class SavedTask:
     problem: str = ""
 
     @property
+    def adopted(self) -> tuple[int, int] | None:
+        """For an adopted value, what log_facts.adopted_from returns."""
+        is_adopted = self.end is not None and log_facts.ADOPTED in self.end.facts
+        return log_facts.adopted_from(self.end.facts) if self.end and is_adopted else None
+
+    @property
+    def computed_by(self) -> int:
+        """The id of the function that has made its calls."""
+        return int(self.adopted[0] if self.adopted else self.row["function"])
+
+    @property
     def computers(self) -> list[str]:
         """All computers whose results have agreed, or else its one worker."""
         if self.end is not None and (quorum := self.end.facts.get(log_facts.QUORUM)):
@@ -67,16 +84,14 @@ class Table:
     """The selected calls of a run. Its methods raise RunError.
 
     Attributes:
-        versions: Of the functions, by their numbers.
         unreadable: How many values could not be read so far.
     """
 
     def __init__(self, folder: Path, only_failed: bool = False, all_versions: bool = False) -> None:
         """Open a run. `all_versions` includes tasks of earlier versions of functions."""
         self.unreadable = 0
-        self.versions: dict[int, int] = {}
         self._folder, self._only_failed = folder, only_failed
-        self._source = "main.tasks" if all_versions else "newest"
+        self._source = "computed" if all_versions else "newest"
         self._differing: set[str] = set()
         self._connection = store.open_to_read(folder)
         self._connection.row_factory = sqlite3.Row
@@ -89,9 +104,13 @@ class Table:
                 self._differing = self._differing_variables()
             yield from self._selected()
 
+    def version(self, task: SavedTask, call: Call) -> int:
+        """Return the version of the function that has made a call."""
+        return task.adopted[1] if task.adopted else self._versions.of(task.row["function"], call.function)
+
     def variables(self, task: SavedTask) -> dict[str, Any]:
         """Return those of a task's global variables that differ between the selected tasks."""
-        variables = self._descriptions.of(task.row["function"], "").variables
+        variables = self._descriptions.of(task.computed_by, "").variables
         return {name: value for name, value in variables.items() if name in self._differing}
 
     def knows_parameters(self, task: SavedTask) -> bool:
@@ -104,16 +123,14 @@ class Table:
         return {"unreadable": problem if isinstance(problem, str) else _described(problem)}
 
     def _read_functions(self) -> None:
-        functions = self._connection.execute("SELECT id, name FROM functions ORDER BY id").fetchall()
+        self._versions = Numbers(self._connection)
         self._descriptions = Descriptions(self._connection)
-        # By the names that the table shows: the run calls every partial "partial".
-        self.versions = versions((each, self._descriptions.of(each, name).name) for each, name in functions)
 
     def _differing_variables(self) -> set[str]:
-        query = f"SELECT DISTINCT function FROM {self._source}"
-        differing = self._differing_in(row["function"] for row in self._connection.execute(query).fetchall())
+        query = _COMPUTING_FUNCTIONS.format(tasks=self._source)
+        differing = self._differing_in(function for (function,) in self._connection.execute(query).fetchall())
         if differing and self._only_failed:
-            return self._differing_in({task.row["function"] for task in self._selected()})
+            return self._differing_in({task.computed_by for task in self._selected()})
         return differing
 
     def _differing_in(self, functions: Iterable[int]) -> set[str]:
@@ -136,7 +153,7 @@ class Table:
         while True:
             with error_context(self._folder, "read"):
                 rows = self._connection.execute(query, (last,)).fetchall()
-                if any(row["function"] not in self.versions for row in rows):  # a program has added one
+                if not all(self._versions.has(row["function"]) for row in rows):  # a program has added one
                     self._read_functions()
             if not rows:
                 return
@@ -190,16 +207,6 @@ def _add_outcome(task: SavedTask, calls: TaskCalls) -> None:
 
 def _described(error: Exception) -> str:
     return f"{type(error).__name__}: {error}"
-
-
-def versions(functions: Iterable[Any]) -> dict[int, int]:
-    """Return the versions of (id, name) pairs by id: their positions among the functions of the same name."""
-    counts: Counter[str] = Counter()
-    found = {}
-    for number, name in functions:
-        counts[name] += 1
-        found[number] = counts[name]
-    return found
 
 
 def moment(seconds: float | None) -> str | None:

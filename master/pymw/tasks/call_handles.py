@@ -6,6 +6,8 @@ from typing import NamedTuple
 
 # `read(handle).job` for the column `handle` of a run's database.
 JOB_IN_SQL = "SUBSTR(handle, 1, INSTR(handle || ':', ':') - 1)"
+# The only term of a job that has got the lowest priority. A program that needs it again replaces it.
+POSTPONED = "postponed"
 
 
 class CallHandle(NamedTuple):

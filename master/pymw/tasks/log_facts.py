@@ -25,9 +25,10 @@ CHANGED_INPUT = "changed_input"  # a file that has changed while the task waited
 READS = "reads"  # the blocks that its process has reported, until the run has turned them into INPUTS
 INPUTS = "inputs"  # the files, listings and variables that its value depends on (runs/inputs.py)
 COLLECTED = "collected"  # the job of a result that `pymw collect` has saved, and no program has checked
+ADOPTED = "adopted"  # for a copy that `pymw adopt` has allowed: see `adopted_from`
 
 _OF_PROJECT = {HOST, PLATFORM, JOIN_SCRIPT, PROCESSORS, FPOPS, QUORUM}
-_OF_RUN = {MODULES, DOUBTS, WRONG, DRAWS, OUTPUT_FILES, OUTPUT_FOLDER, CHANGED_INPUT, COLLECTED}
+_OF_RUN = {MODULES, DOUBTS, WRONG, DRAWS, OUTPUT_FILES, OUTPUT_FOLDER, CHANGED_INPUT, COLLECTED, ADOPTED}
 _RESERVED = _OF_PROJECT | _OF_RUN | {WRONG_CALLS, FINDINGS, READS, INPUTS}
 
 
@@ -46,6 +47,12 @@ def of_quorum(hosts: Iterable[int | str]) -> dict[str, str]:
     """Return the fact about the computers whose results have agreed; none for a single one."""
     numbers = list(map(str, hosts))
     return {QUORUM: " ".join(numbers)} if len(numbers) > 1 else {}
+
+
+def adopted_from(facts: Mapping[str, str]) -> tuple[int, int]:
+    """Return the id of the function that has computed an adopted value, and its version."""
+    function, version = facts[ADOPTED].split()
+    return int(function), int(version)
 
 
 def joined(logged: Mapping[str, str], known: dict[str, str]) -> dict[str, str]:

@@ -459,10 +459,15 @@ class Options:
         # A module that PyMW has found has a subclass of str, and sends less than one that the user names.
         return (*self._given_with(Changes.CODE).items(), *map(type, self.modules))
 
+    @property
+    def of_value(self) -> dict[str, Any]:
+        """The given options that can change a value."""
+        return self._given_with(Changes.VALUE)
+
     @cached_property
     def value_key(self) -> tuple[bytes, ...]:
         """The parts of a task's key in a run that come from its options; () if none changes the value."""
-        given = self._given_with(Changes.VALUE)
+        given = self.of_value
         # Stored runs have the patterns of output files without the option's name. No pattern has a newline.
         patterns = [b"\n" if item is True else fsencode(item) for item in given.pop("outputs", ())]
         others = [f"{name}\n{json.dumps(given[name])}".encode() for name in sorted(given)]

@@ -246,6 +246,9 @@ class EmbeddedBackend(Backend):
     def recall(self, names: Sequence[str]) -> set[str]:
         return set(self._project.recall(names))
 
+    def postpone(self, names: Sequence[str]) -> None:
+        self._project.postpone(names)
+
     def forget(self, batch: str) -> None:
         self._project.cancel(batch=batch)
         self._project.forget(batch)

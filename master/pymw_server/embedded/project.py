@@ -560,6 +560,10 @@ class Project:
         """Let workunits begin no further call; see submission.recall."""
         return self._portion(submission.recall, names)
 
+    def postpone(self, names: Iterable[str]) -> None:
+        """Give workunits the lowest priority."""
+        self._portion(submission.postpone, names)
+
     def forget(self, batch: str) -> int:
         """Remove all workunits of a batch and their files, return how many.
 

@@ -215,7 +215,7 @@ class JobFacts:
         problem: the cause of the last failure, as its computer reports it; "" if that is not known.
         ahead: the labels of the other programs with which its program takes turns.
         has_more_urgent: whether tasks of its own program with a higher priority are waiting.
-        is_abandoned: whether no program can collect its value now.
+        is_abandoned: whether no program can collect its value now, or none waits for it.
         is_per_account: whether only one computer of each account may have it.
         was_sent: whether any computer has had it.
         cut_offs: for how many seconds it had been computed, each time that its computer left.
@@ -536,7 +536,7 @@ def _of_absent(taker: Taker, now: float) -> Reason:
 def _of_queue(job: JobFacts) -> str:
     """Return what comes before a job that waits only for its turn."""
     if job.is_abandoned:
-        return "its program no longer runs, or cannot reach the project, so all other tasks come first"
+        return "its program no longer waits for it, or cannot reach the project, so other tasks come first"
     ahead = ["this program's tasks with a higher priority"] if job.has_more_urgent else []
     if job.ahead:
         names = ", ".join(in_a_line(name) for name in job.ahead[:_NAMED_PROGRAMS])

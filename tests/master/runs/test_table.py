@@ -51,7 +51,7 @@ def test_a_call_has_its_parameters_and_a_column_for_each_key(master: MakeMaster,
         each.submit(fit, 1, 0.25).result()
         each.submit(partial(fit, 2, state="warm", api_key="hunter2"), 4.0).result()
     rows = exported(run)
-    assert columns(rows, "function", "version") == ["fit 1", "fit 2"]
+    assert columns(rows, "function", "version") == ["fit 1", "fit 1"]
     assert " ".join(rows[0]) == (
         "task function version size rate state_ value.size loss value.error path "
         "state error computers elapsed finished"

@@ -290,6 +290,9 @@ class KeepsParts:
         """
         return set()
 
+    def postpone(self, names: Sequence[str]) -> None:
+        """Give a few jobs the lowest priority. Only embedded projects are asked. Raises PyMWError."""
+
     def failed_calls(self, names: Sequence[str]) -> Mapping[str, FailedCalls]:
         """Return the failures in the parts and results of those of these jobs of which it can tell."""
         return {}

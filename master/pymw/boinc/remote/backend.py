@@ -351,6 +351,9 @@ class RemoteBackend(DescribedBackend):
         self._jobs.mark_cancelled(unbegun)
         return unbegun
 
+    def postpone(self, names: Sequence[str]) -> None:
+        self._quick_rpc.postpone_jobs(names)
+
     def failed_calls(self, names: Sequence[str]) -> Mapping[str, FailedCalls]:
         try:
             return self._quick_rpc.failed_calls(names) if self.is_embedded else {}

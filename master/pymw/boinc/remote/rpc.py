@@ -324,6 +324,10 @@ class Rpc:
         unbegun = {text.strip() for tag, text in elements(content) if tag == "job_name"}
         return unbegun.intersection(names)
 
+    def postpone_jobs(self, names: Sequence[str]) -> None:
+        """Ask an embedded project to do what Backend.postpone does."""
+        self._query("postpone_jobs", *(element("job_name", name) for name in names))
+
     def remove_batch(self, batch: int) -> None:
         """Stop the unfinished jobs of a batch, and let the project remove its files."""
         self._end_batch("abort_batch", batch)

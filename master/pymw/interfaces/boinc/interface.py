@@ -19,7 +19,7 @@ from pymw_worker.formats.arguments import Live
 
 from pymw import results
 from pymw.boinc.protocol.abilities import Overview
-from pymw.boinc.protocol.backend import Backend, DiskFull, FinishedJob, Unreachable
+from pymw.boinc.protocol.backend import Backend, DiskFull, FinishedJob, JobState, Unreachable
 from pymw.boinc.protocol.job_names import batch_of, labelled
 from pymw.boinc.protocol.waiting_reasons import Delays, Reason, with_card
 from pymw.errors import InterfaceError, PyMWError, RunError
@@ -37,7 +37,7 @@ from pymw.interfaces.packing.job import PackedJob
 from pymw.programs.code_bundle import CodeBundle
 from pymw.system import doubts, full_disks, patience
 from pymw.tasks import agreement as agreements
-from pymw.tasks import checks, dependence, ending
+from pymw.tasks import call_handles, checks, dependence, ending
 from pymw.tasks.agreement import Agreement
 from pymw.tasks.declarations import Interfaces
 from pymw.tasks.dependence import Dependence
@@ -507,6 +507,25 @@ class BOINCInterface(Interface):
             for batch in recorded - needed - self._batches:
                 self._backend.forget(batch)
             self.run_leftovers.save(project, recorded & needed)
+
+    def postpone(self, jobs: Sequence[str]) -> bool:
+        """Only an embedded project has priorities."""
+        assert self.run_leftovers is not None
+        terms = frozenset({call_handles.POSTPONED})
+        self.run_leftovers.save_terms(dict.fromkeys(jobs, terms))
+        for name in jobs & self._left_jobs.keys():
+            self._left_jobs[name] = self._left_jobs[name]._replace(terms=terms)
+        if self._backend.is_embedded:
+            for start in range(0, len(jobs), _ADOPTED_AT_ONCE):
+                self._backend.postpone(jobs[start : start + _ADOPTED_AT_ONCE])
+        return self._backend.is_embedded
+
+    def cancel_left(self, jobs: Sequence[str], only_unsent: bool) -> set[str]:
+        states = self._backend.job_states(jobs)
+        spared = (JobState.TAKEN, JobState.DONE, JobState.FAILED) if only_unsent else (JobState.DONE,)
+        cancelled = [name for name in jobs if states.get(name) not in spared]
+        self._backend.cancel([name for name in cancelled if name in states])
+        return set(cancelled)
 
     def withdraw(self, left: Collection[str]) -> None:
         """Cancel the jobs of earlier programs, and remove their batches from the project."""

@@ -165,6 +165,12 @@ class Packer(Interface):
         singles = [task for task, _ in without_handle if task in existing]
         return singles + [task for calls in calls_by_job.values() for task in calls.values()]
 
+    def postpone(self, jobs: Sequence[str]) -> bool:
+        return self._interface.postpone(jobs)
+
+    def cancel_left(self, jobs: Sequence[str], only_unsent: bool) -> set[str]:
+        return self._interface.cancel_left(jobs, only_unsent)
+
     def cancel(self, task: Task) -> None:
         """Stop a task; its job ends at once without other calls, or else early if it can."""
         with self._lock:

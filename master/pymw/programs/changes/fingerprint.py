@@ -43,7 +43,6 @@ __all__ = [
     "of_program",
     "of_settings",
     "of_value",
-    "of_variables",
 ]
 
 _SHORT_KEY = 8  # bytes of the keys that only serve to tell the user what has changed
@@ -104,16 +103,6 @@ def of_program(program: Program, settings: Any, by_source: bool = False) -> byte
         warn_of_missing_key(", ".join(names) or "a setting")
         return of_parts([os.urandom(32), b""])
     return of_parts([program_key, settings_key])
-
-
-def of_variables(program: Program) -> dict[str, str]:
-    """Return short keys of the variables of imported modules that count for a function's key, by name."""
-    pickler = partial(ProgramKeyPickler, snapshot=program.snapshot)
-    keys = {}
-    for variable, value in _readable_values(program).items():
-        if variable.module in program.snapshot.modules.imported and (key := _key_or_none(value, pickler)):
-            keys[variable.full_name()] = key[:_SHORT_KEY].hex()
-    return keys
 
 
 def of_settings(settings: Any) -> dict[str, str]:

@@ -12,6 +12,7 @@ import sqlite3
 from collections.abc import Callable, Collection, Iterator
 from typing import NamedTuple
 
+from pymw.boinc.protocol.jobs import LOWEST_PRIORITY
 from pymw.boinc.protocol.statuses import State
 
 from pymw_server.embedded.scheduling.cards import ANY
@@ -20,7 +21,14 @@ LEASE_SECONDS = 30.0  # three heartbeats
 _MOST = 1000  # programs that take turns; further ones wait until some have ended
 _MOST_RESULTS = 2000  # in progress, whose programs are looked up
 
-_COLUMNS = "program.id, program.name, used, advance, overtaking, coalesce(lease < :now, 0)"
+_ITS_UNSENT = f"""SELECT 1 FROM result INDEXED BY result_turn
+    WHERE state = {State.UNSENT:d} AND card IN ('', '{ANY}')
+    AND result.program = program.name AND retry IN (0, 1)"""
+# Each start of a run is another program, so a priority alone would not put an earlier version's calls last.
+_IS_POSTPONED = f"""(lowest_priority <= {LOWEST_PRIORITY!r} AND EXISTS ({_ITS_UNSENT})
+    AND NOT EXISTS ({_ITS_UNSENT} AND priority > {LOWEST_PRIORITY!r}))"""
+_IS_ABANDONED = f"coalesce(lease < :now, 0) OR {_IS_POSTPONED}"
+_COLUMNS = f"program.id, program.name, used, advance, overtaking, {_IS_ABANDONED}"
 _UNSENT = f"FROM result INDEXED BY result_turn WHERE state = {State.UNSENT:d} AND card = :queue"
 # It jumps from each program's first result to the next program's, so it reads none of the others.
 _WAITING = f"""
@@ -52,7 +60,7 @@ class Program(NamedTuple):
         used: The processor seconds for which its results are known to have run.
         advance: Further ones, for those that are in progress (scheduling/turns.py).
         overtaking: Changes with each new result that may precede earlier ones; 0 if all have one priority.
-        is_abandoned: Whether no program can collect its values now.
+        is_abandoned: Whether no program can collect its values now, or none wants those that wait.
     """
 
     id: int

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Sequence
 from pymw.boinc.protocol import jobs
 from pymw.boinc.protocol.backend import NotStaged
 from pymw.boinc.protocol.job_names import batch_of
-from pymw.boinc.protocol.jobs import Workunit
+from pymw.boinc.protocol.jobs import LOWEST_PRIORITY, Workunit
 from pymw.boinc.protocol.statuses import ErrorMask, State
 from pymw.errors import ProjectConflict
 
@@ -106,6 +106,20 @@ def recall(db: sqlite3.Connection, names: Iterable[str]) -> list[str]:
             db.execute("UPDATE workunit SET job = ? WHERE id = ?", (marked.text(), row["id"]))
     cancel(db, unbegun)
     return unbegun
+
+
+def postpone(db: sqlite3.Connection, names: Iterable[str]) -> None:
+    """Give workunits and their unsent results the lowest priority. It is idempotent."""
+    values = LOWEST_PRIORITY, json.dumps(list(names))
+    of_workunits = f"workunit IN (SELECT id FROM workunit WHERE name {_IN})"
+    db.execute(f"UPDATE workunit SET priority = ? WHERE name {_IN}", values)
+    db.execute(f"UPDATE result INDEXED BY result_workunit SET priority = ? WHERE {of_workunits}", values)
+    # Computers must forget how far they have read these programs' queues.
+    db.execute(
+        f"""UPDATE program SET lowest_priority = ?, overtaking = overtaking + 1
+        WHERE name IN (SELECT program FROM result INDEXED BY result_workunit WHERE {of_workunits})""",
+        values,
+    )
 
 
 def cancel_some(db: sqlite3.Connection, batch: str, after: int) -> tuple[int, int]:

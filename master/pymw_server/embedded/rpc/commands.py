@@ -55,9 +55,10 @@ def prepared(command: str, request: str) -> Step:
         for job in jobs:
             _check_release(job.release)
         return partial(_submit, batch, jobs)
-    if command in ("abort_jobs", "recall_jobs"):
+    of_jobs = {"abort_jobs": _abort_jobs, "recall_jobs": _recall_jobs, "postpone_jobs": _postpone_jobs}
+    if command in of_jobs:
         names = [name.strip() for tag, name in elements(request) if tag == "job_name"]
-        return partial(_abort_jobs if command == "abort_jobs" else _recall_jobs, names)
+        return partial(of_jobs[command], names)
     if command == "abort_batch":
         return _Abortion(fields)
     changes = {"retire_batch": _retire, "end_comparison": _end_comparison, "note_calls": _note_calls}
@@ -125,6 +126,11 @@ def _abort_jobs(names: list[str], db: sqlite3.Connection, now: float) -> tuple[s
 def _recall_jobs(names: list[str], db: sqlite3.Connection, now: float) -> tuple[str, Leftovers]:
     unbegun = submission.recall(db, _submitted_by_url(db, names))
     return _SUCCESS + "".join(element("job_name", name) for name in unbegun), Leftovers()
+
+
+def _postpone_jobs(names: list[str], db: sqlite3.Connection, now: float) -> tuple[str, Leftovers]:
+    submission.postpone(db, _submitted_by_url(db, names))
+    return _SUCCESS, Leftovers()
 
 
 def _submitted_by_url(db: sqlite3.Connection, names: list[str]) -> list[str]:

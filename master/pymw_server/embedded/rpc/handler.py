@@ -54,7 +54,7 @@ log = logging.getLogger("pymw.server")
 _REQUEST_BYTES = 10_000_000  # bytes of a request, without files
 _UPLOAD = 2**53
 # A program with rounds, or one that cancels its calls one by one, would fill the log.
-_FREQUENT = ("note_calls", "create_batch", "submit_batch", "abort_jobs", "recall_jobs")
+_FREQUENT = ("note_calls", "create_batch", "submit_batch", "abort_jobs", "recall_jobs", "postpone_jobs")
 _VARY = {"Vary": project_releases.HEADER}
 _HEAD = '<?xml version="1.0" encoding="UTF-8" ?>\n'
 

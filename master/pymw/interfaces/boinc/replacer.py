@@ -153,8 +153,10 @@ class Replacer:
 
         So do jobs of releases that recorded no terms, until the project says that no computer can run them.
         """
-        self._table.finish_review([job for job in self._table.to_review() if not job.terms])
-        jobs = [job for job in self._table.to_review() if job.stage in (Stage.SENT, Stage.TAKEN)]
+        # An earlier program's job gets its terms only when the project has confirmed it.
+        confirmed = [job for job in self._table.to_review() if job.stage is not Stage.SUBMITTING]
+        self._table.finish_review([job for job in confirmed if not job.terms])
+        jobs = [job for job in confirmed if job.terms and job.stage in (Stage.SENT, Stage.TAKEN)]
         states = self._backend.job_states([job.name for job in jobs]) if jobs else {}
         self._table.finish_review(job for job in jobs if states.get(job.name) is not JobState.UNSENT)
         return [job for job in jobs if states.get(job.name) is JobState.UNSENT]

@@ -26,6 +26,9 @@ from tests.support.waiting import PATIENCE, wait_for
 
 pytestmark = pytest.mark.slow
 
+# No volunteer computes while the program runs, and it would wait a minute for a first value.
+WITHOUT_WAITING = "import pymw.interfaces.packing.advance as _advance; _advance._WITHOUT_VALUE = 0.3\n"
+
 
 def open_jobs(project: Project) -> dict[str, int]:
     """Return the numbers of calls in the unfinished jobs, by their names."""
@@ -40,7 +43,7 @@ def open_calls(project: Project) -> int:
 
 @contextmanager
 def started(program: str, folder: Path) -> Iterator[subprocess.Popen[bytes]]:
-    (folder / "sweep.py").write_text(program, encoding="utf-8")
+    (folder / "sweep.py").write_text(WITHOUT_WAITING + program, encoding="utf-8")
     with (folder / "said").open("wb") as said:
         process = subprocess.Popen([sys.executable, "-u", "sweep.py"], cwd=folder, stdout=said, stderr=said)
     try:
@@ -123,10 +126,8 @@ def test_an_earlier_versions_calls_come_last_and_can_be_cancelled_alone(
     leave(2, 3, lambda: open_calls(project) == 3)
     earlier = set(open_jobs(project))
     leave(3, 4, lambda: open_calls(project) == 7)
-    assert (
-        f"now with the lowest priority. To cancel only such calls, stop this program and run `pymw cancel {run} --earlier-versions`"
-        in caplog.text
-    )
+    assert "now with the lowest priority" in caplog.text
+    assert f"`pymw cancel {run} --earlier-versions`" in caplog.text
     assert "4 tasks of the run" in caplog.text and "no start waits for the 3 tasks" in caplog.text
 
     client = new_client()

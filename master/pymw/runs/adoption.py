@@ -124,8 +124,11 @@ class Adoption:
             if ordinal < len(sources):
                 return _Found(sources[ordinal], version)
         for of_row in self._undescribed():
-            if ordinal < len(of_row.get(digest, ())):
-                return _Found(of_row[digest][ordinal], None)
+            sources = of_row.get(digest, [])
+            if new.names_files and len(sources) > 1:  # nothing shows which of them has had the last files
+                return None
+            if ordinal < len(sources):
+                return _Found(sources[ordinal], None)
         return None
 
     def _copy(self, new: NewTask, found: _Found, is_batch: bool) -> None:
@@ -139,7 +142,7 @@ class Adoption:
             del end.facts[log_facts.ADOPTED]
         self._renew(task, end)
         number = new.stored.number if new.stored else self._new_number()
-        copy = store.Copy(number, task.key, new.row.function, task.record.arguments, end)
+        copy = store.Copy(number, task.record.key, new.row.function, task.record.arguments, end)
         self._store.copy_task(source.task, copy, removes_original=is_same_task)
         self._copies.setdefault((new.version, found.version), []).append(number)
         if found.version is None:

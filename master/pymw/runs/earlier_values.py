@@ -54,6 +54,7 @@ class EarlierValues:
         """Only the tasks count that the run has now."""
         self._store, self._versions, self._family, self._reader = kept, versions, family, reader
         self._tasks = kept.finished_by_function()
+        self._programs = kept.programs_with_files()
         self._of_versions: dict[Version, Sources] = {}
         self._undescribed: list[Sources] | None = None
         self._value_of = lru_cache(_CHUNKS_IN_MEMORY)(self._read)
@@ -69,7 +70,14 @@ class EarlierValues:
             for row in version.all_rows():
                 for digest, source in self._of_row(row.function, version.number, row):
                     sources[digest].append(source)
+            if self._programs:
+                sources.update({digest: self._of_newest_files(each) for digest, each in sources.items()})
         return self._of_versions[version]
+
+    def _of_newest_files(self, sources: list[Source]) -> list[Source]:
+        """Return those of the last start: earlier ones have made the call with other contents of its files."""
+        last = max(self._programs.get(source.task, 0) for source in sources)
+        return [source for source in sources if self._programs.get(source.task, 0) == last]
 
     def of_undescribed(self) -> list[Sources]:
         """Return the values of each row without traits, the newest first; none if their order is unclear."""

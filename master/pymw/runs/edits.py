@@ -108,7 +108,7 @@ class Edits:
     def look_at(self, new: Submitted) -> None:
         """Say why a task runs again, or save an adopted value for it. Raises ChunkRefused, too."""
         task = new.task
-        if task.key in self._split_chunks:
+        if task.record.key in self._split_chunks:
             raise ChunkRefused
         use = self._uses.get(task.record.function)
         if use is None or self._declarations.names:
@@ -251,7 +251,7 @@ class Edits:
         if earlier is not None and self._services.find(new.task.record) is None:
             self._explain(use, differences(files, earlier) or [change_lines.NAMED_FILE])
         self._recorder.write(
-            (Change.WITH_FILES, (call, new.task.key, self._store.program, json.dumps(files)))
+            (Change.WITH_FILES, (call, new.task.record.key, self._store.program, json.dumps(files)))
         )
 
     def _explain(self, use: _Use, changes: list[str], can_be_adopted: bool = True) -> None:
@@ -292,8 +292,8 @@ class Edits:
                 self._explained.add(use.family)
                 log.warning("%s", change_lines.unclear(use.family.name))
             if adoption.offer(NewTask(task, use.row, use.version, stored, names_files)):
-                self._store.split_chunk(task.key)
-                self._split_chunks.add(task.key)
+                self._store.split_chunk(task.record.key)
+                self._split_chunks.add(task.record.key)
                 raise ChunkRefused
 
     def _end_adoption(self, family: Family) -> None:

@@ -19,7 +19,7 @@ Users may read the database with other tools, so its tables are a format:
     checkpoints  the identifier of an unfinished call with the option shared_disk, by its task's key
     inputs     texts by name about what calls have read (docs/contributors/formats.md)
     split_chunks  the keys of chunks whose calls are single tasks, because some were adopted (adoption.py)
-    with_files    the last task of a call that names files, and their digests, by a key without these
+    with_files    for a task that names files: its key without them, its last program, and their digests
     settings   texts by name, such as the workers' hash seed, how the interface was made, and descriptions.py
 """
 
@@ -261,9 +261,9 @@ class Store:
         write(_USES.format(""))
         write(_TRAITS.format(""))
         write("CREATE TABLE IF NOT EXISTS split_chunks (key BLOB PRIMARY KEY)")
-        write(
-            "CREATE TABLE IF NOT EXISTS with_files (call BLOB PRIMARY KEY, task BLOB, program INT, files TEXT)"
-        )
+        write("""CREATE TABLE IF NOT EXISTS with_files
+            (task BLOB PRIMARY KEY, call BLOB, program INTEGER, files TEXT)""")
+        write("CREATE INDEX IF NOT EXISTS with_files_call ON with_files (call, program)")
         write("CREATE TABLE IF NOT EXISTS sources (source BLOB PRIMARY KEY, function INTEGER, python TEXT)")
         write("CREATE TABLE IF NOT EXISTS jobs (name TEXT PRIMARY KEY, terms TEXT NOT NULL)")
         write("CREATE TABLE IF NOT EXISTS checkpoints (key BLOB PRIMARY KEY, identifier TEXT NOT NULL)")
@@ -302,6 +302,7 @@ class Store:
             )
             self.interrupted = dict(write(query).fetchall())
         write(f"DELETE FROM tasks WHERE {gone}")
+        write("DELETE FROM with_files WHERE task NOT IN (SELECT key FROM tasks)")
         write(f"DELETE FROM jobs WHERE name NOT IN ({_UNFINISHED_JOBS})")
         write(f"DELETE FROM inputs WHERE name LIKE 'task %' AND SUBSTR(name, 6) + 0 NOT IN ({_AWAITED})")
         write("DELETE FROM settings WHERE name = ?", (NEEDS_PROGRAM,))
@@ -537,9 +538,13 @@ class Store:
     def earlier_files(self, call: bytes) -> dict[str, str] | None:
         """Return the files with which an earlier program has got a call's last value. Raises RunError."""
         query = f"""SELECT files FROM with_files JOIN tasks ON key = task
-            WHERE call = ? AND program < ? AND state = {FINISHED}"""
+            WHERE call = ? AND program < ? AND state = {FINISHED} ORDER BY program DESC LIMIT 1"""
         rows = self._rows(query, call, self.program)
         return json.loads(rows[0][0]) if rows else None
+
+    def programs_with_files(self) -> dict[int, int]:
+        """Return the last program of each task that names files, by the task's number. Raises RunError."""
+        return dict(self._rows("SELECT number, program FROM with_files JOIN tasks ON key = task"))
 
     def has_files_in(self, folder: Path) -> bool:
         """Return whether a task has output files in this folder. Raises RunError."""

@@ -20,7 +20,7 @@ from pymw.runs import call_digests, store
 from pymw.runs.call_digests import Call, SavedArguments
 from pymw.runs.store import Store
 from pymw.runs.versions import JOBLIB, Family, Traits, Version, Versions
-from pymw.tasks import ending, log_facts
+from pymw.tasks import ending, log_facts, wrong_values
 from pymw.tasks.ending import Ending
 
 _CHUNKS_IN_MEMORY = 2
@@ -75,7 +75,7 @@ class EarlierValues:
         return self._of_versions[version]
 
     def _of_newest_files(self, sources: list[Source]) -> list[Source]:
-        """Return those of the last start: earlier ones have made the call with other contents of its files."""
+        """Return those of the last start: earlier ones have made the call with other versions of files."""
         last = max(self._programs.get(source.task, 0) for source in sources)
         return [source for source in sources if self._programs.get(source.task, 0) == last]
 
@@ -134,10 +134,11 @@ class EarlierValues:
 
     def _returned(self, task: int, count: int) -> list[int]:
         """Return the positions of the calls in a chunk that have returned a value."""
-        value = self._value_of(task)
-        if not several_calls.is_result(value, count):
+        value, end = self._value_of(task), self._store.ending(task)
+        if end is None or not several_calls.is_result(value, count):
             return []
-        return [position for position in range(len(value[0])) if position not in value[1]]
+        wrong = wrong_values.wrong_calls(end, count) if log_facts.WRONG_CALLS in end.facts else ()
+        return [each for each in range(len(value[0])) if each not in value[1] and each not in wrong]
 
     def _read(self, task: int) -> Any:
         """Return the value of a task, read as its origin demands; None if that is impossible."""
@@ -167,6 +168,8 @@ class EarlierValues:
             value = self._value_of(source.task)[0][source.position]
             end.facts.pop("elapsed", None)  # it is that of all its calls
             end.started = None
+            if end.facts.pop(log_facts.WRONG_CALLS, None):  # it is not one of these
+                del end.facts[log_facts.WRONG]
         elif source.in_list is not None and wants_list:  # a run's batches have one call
             return end
         else:

@@ -45,7 +45,7 @@ from pymw.system.claims import ClaimedConnection
 from pymw.system.files import sqlite_address, sync_fully, transaction
 from pymw.tasks import call_handles, log_facts
 from pymw.tasks.ending import Ending
-from pymw.tasks.log_facts import ADOPTED
+from pymw.tasks.log_facts import ADOPTED, WRONG_CALLS
 
 WAITING, HANDED, FINISHED, FAILED = range(4)
 STATES = {WAITING: "waiting", HANDED: "running", FINISHED: "finished", FAILED: "failed"}
@@ -487,7 +487,9 @@ class Store:
     def finished_by_function(self) -> dict[int, list[int]]:
         """Return the numbers of the tasks that have a value, by their functions' ids. Raises RunError."""
         tasks: dict[int, list[int]] = {}
-        query = f"SELECT function, number FROM tasks WHERE state = {FINISHED} OR {_HAS_VALUE} ORDER BY number"
+        # A chunk fails as a whole if only some of its calls have raised DoubtError.
+        query = f"""SELECT function, number FROM tasks WHERE state = {FINISHED} OR {_HAS_VALUE}
+            OR (SELECT INSTR(log, '"{WRONG_CALLS}": ') FROM endings WHERE task = number) ORDER BY number"""
         for function, number in self._rows(query):
             tasks.setdefault(function, []).append(number)
         return tasks

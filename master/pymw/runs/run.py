@@ -25,8 +25,6 @@ from os import PathLike
 from pathlib import Path
 from typing import Any
 
-from pymw_packager.warn_once import WarnOnce
-
 from pymw import results, terminal
 from pymw.dispatching import call_counts
 from pymw.dispatching.dispatcher import Dispatcher, Match, Settled
@@ -109,7 +107,6 @@ class RunDispatcher(Dispatcher):
         self._is_stale = False  # whether the store may lack changes of tasks that are submitted again
         self._left_calls = LeftCalls(self._store.shown_folder, self._note_marks)
         self._calls = self._left_calls.marks
-        self._warnings = WarnOnce()
         self._doubts = doubts.Doubts()
         self._saved_doubts = SavedDoubts()
         self._naming = threading.Lock()

@@ -406,7 +406,7 @@ def read(path: str) -> str:
     return Path(path).read_text(encoding="utf-8")
 
 
-@pytest.mark.parametrize("files", [True, ["a.txt"]])
+@pytest.mark.parametrize("files", [True, ["a.txt"], ()])
 def test_a_changed_file_is_named_and_can_be_overruled(script: Script, files: Any, monkeypatch: Any) -> None:
     monkeypatch.chdir(script.run.parent)
 
@@ -419,3 +419,34 @@ def test_a_changed_file_is_named_and_can_be_overruled(script: Script, files: Any
     assert "computing read again, because the file a.txt has changed" in script.said[0]
     script.adopt("read")
     assert [start("three"), start("three"), start("four")] == ["two", "two", "four"]
+
+
+def test_a_value_that_is_adopted_after_an_edit_holds_for_the_present_inputs(
+    script: Script, monkeypatch: Any
+) -> None:
+    monkeypatch.chdir(script.run.parent)
+
+    def start(text: str, edit: int) -> str:
+        Path("a.txt").write_text(text, encoding="utf-8")
+        with script.start("multicore", max_workers=1) as master:
+            return master.submit(lambda: read("a.txt") + str(edit)).result()
+
+    start("one", 1)
+    script.adopt("<lambda>")
+    assert [start("two", 2), start("two", 2), start("three", 2)] == ["one1", "one1", "three2"]
+
+
+@pytest.mark.slow
+def test_large_arrays_pair_by_their_contents(script: Script) -> None:
+    numpy = pytest.importorskip("numpy")
+
+    def start(edit: int, values: list[int], chunksize: int) -> list[Any]:
+        arrays = [numpy.full(300_000, value) for value in values]
+        with script.start("multicore", max_workers=1) as master:
+            return list(master.map(lambda array: (int(array[-1]), edit), arrays, chunksize=chunksize))
+
+    start(1, [5, 6], 2)
+    script.adopt("<lambda>")
+    assert start(2, [7, 6], 1) == [(7, 2), (6, 1)]
+    script.adopt("<lambda>")
+    assert start(3, [8, 7, 6], 3) == [(8, 3), (7, 2), (6, 1)]

@@ -179,6 +179,8 @@ def _with_runs() -> Iterator[Feature]:
         yield Feature(name, partial(_of_saved, command, peer), goals)
     yield Feature("pymw-collect", partial(_left_to_project, "pymw collect sweep"), {10_000: None})
     yield Feature("run-collecting", partial(_left_to_project, "{program}"), {10_000: None})
+    adopting = "pymw adopt sweep square; {program} --edited"
+    yield Feature("run-adopting", partial(_left_to_project, adopting), {10_000: None})
 
 
 def _pymw_map(words: str, before: str, calls: int) -> Sides:

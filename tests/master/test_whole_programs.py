@@ -112,4 +112,4 @@ def test_a_run_repeats_a_task_exactly_if_its_value_may_differ(tmp_path: Path) ->
     assert is_computed(2, "1") and is_computed(2, "2") and is_computed(2, "2", "*.csv")
     write(tmp_path, {"program.py": "import json\njson.JSONEncoder.item_separator = '='" + IN_A_RUN})
     said = run(tmp_path, str(log), "2").stderr
-    assert "the setting json.JSONEncoder.item_separator and the setting sys.argv have changed" in said
+    assert "sys.argv, the option outputs and the setting json.JSONEncoder.item_separator have changed" in said

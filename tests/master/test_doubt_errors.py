@@ -4,6 +4,7 @@ import multiprocessing
 import random
 import subprocess
 import sys
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from pathlib import Path
 from time import time
@@ -227,6 +228,28 @@ def test_a_test_for_a_file_counts_unless_the_call_ignores_the_answer(statements,
     with pytest.raises(StopIteration) as stop:
         script(source, exists=exists, resume=False, options=SimpleNamespace(force=True))()
     assert stop.value.value is is_idle
+
+
+@pytest.mark.parametrize(
+    ("method", "is_remembered"),
+    [
+        ("def get(self):\n  if self.known is None: self.known = exists()", True),
+        ("def get(self):\n  if not hasattr(self, 'new'): self.new = exists()", True),
+        ("def get(self, key=1):\n  if key not in self.table: self.table[key] = exists()", True),
+        ("@functools.cache\n def get(self): exists()", True),
+        ("@functools.cached_property\n def get(self): exists()", True),
+        ("def get(self): self.known = exists()", False),
+        ("def get(self):\n  if self.known is None: return exists()", False),
+    ],
+)
+def test_a_lookup_that_an_object_keeps_holds_for_later_calls(method, is_remembered):
+    def exists():
+        raise StopIteration(lookup_purpose.is_remembered())
+
+    source = f"import functools\nclass Lab:\n known, table = None, {{}}\n {method}\ndef call(): Lab().get()"
+    call = script(source, exists=exists)
+    with ThreadPoolExecutor(1) as pool:  # without pytest's frames
+        assert pool.submit(call).exception(SOON).value is is_remembered
 
 
 WITH_INITIALIZER = """

@@ -9,10 +9,14 @@
 Only the code can tell, because the call does not take the branch for a file that exists.
 """
 
+import os
 import sys
+
+from pymw_worker.names import LAYERS_VARIABLE
 
 CAN_READ_CODE = sys.version_info >= (3, 4)
 
+_STANDARD_LIBRARY = (os.path.dirname(getattr(os, "__file__", sys.prefix)) + os.sep, "<frozen ")
 _MAX_PLACES = 1000
 _TIDYING = frozenset(["remove", "unlink", "rmtree", "rmdir", "mkdir", "makedirs"])
 _TELLING = frozenset(["print", "debug", "info", "warning", "warn"])
@@ -38,10 +42,33 @@ def is_remembered():
     frame = sys._getframe(1)
     while frame is not None:
         if not str(frame.f_globals.get("__name__")).startswith("pymw"):
-            function = frame.f_globals.get(frame.f_code.co_name)
-            if hasattr(type(function), "cache_info") or _answer(_fills_variable, frame):
+            if _is_cached(frame) or _answer(_fills_variable, frame):
+                return True
+            if is_own_code(frame) and _answer(_fills_attribute, frame):  # libraries' objects are mostly new
                 return True
         frame = frame.f_back
+    return False
+
+
+def is_own_code(frame):
+    """Return whether a frame has the program's own code, rather than a library's."""
+    path, module = frame.f_code.co_filename, str(frame.f_globals.get("__name__"))
+    layers = tuple([each for each in os.environ.get(LAYERS_VARIABLE, "").split(os.pathsep) if each])
+    is_library = "-packages" in path or path.startswith(_STANDARD_LIBRARY + layers)
+    return module == "__main__" or not (is_library or module.startswith("pymw_"))
+
+
+def _is_cached(frame):
+    """Return whether functools keeps the value of a frame's function, method or property."""
+    code = frame.f_code
+    namespaces = [frame.f_globals]
+    if code.co_argcount and is_own_code(frame):
+        owner = frame.f_locals.get(code.co_varnames[0])
+        namespaces += [vars(kind) for kind in type(owner).__mro__]
+    for namespace in namespaces:
+        kind = type(namespace.get(code.co_name))
+        if hasattr(kind, "cache_info") or kind.__name__ == "cached_property":
+            return True
     return False
 
 
@@ -113,15 +140,31 @@ def _truth_of(names, frame):
 
 def _fills_variable(before, after):
     """Return whether the code has tested a variable that outlives it, and assigns to it or its keys next."""
-    tested = set()
-    for index, step in enumerate(before):
-        following = [each.opname for each in before[index + 1 : index + 3]]
-        if step.opname in _LOADS and [name for name in following if name.startswith(_TESTS)]:
-            tested.add(step.argval)
-    for index, step in enumerate(after):
-        if step.opname in ("STORE_GLOBAL", "STORE_DEREF") and step.argval in tested:
+    return _fills(_tested(before, _LOADS), after, _LOADS)
+
+
+def _fills_attribute(before, after):
+    """Return the same for an attribute, which the code may also test by its name, as `hasattr` does."""
+    constants = [step.argval for step in before if step.opname == "LOAD_CONST"]
+    return _fills(_tested(before, ("LOAD_ATTR",)) + constants, after, ("LOAD_ATTR",))
+
+
+def _tested(steps, loads):
+    """Return the names that one of these kinds of instruction loads for a test."""
+    tested = []
+    for index, step in enumerate(steps):
+        following = [each.opname for each in steps[index + 1 : index + 3]]
+        if step.opname in loads and [name for name in following if name.startswith(_TESTS)]:
+            tested.append(step.argval)
+    return tested
+
+
+def _fills(tested, steps, loads):
+    stores = [load.replace("LOAD", "STORE") for load in loads]
+    for index, step in enumerate(steps):
+        if step.opname in stores and step.argval in tested:
             return True
-        owner = after[max(0, index - 2)]
-        if step.opname == "STORE_SUBSCR" and owner.opname in _LOADS and owner.argval in tested:
+        owner = steps[max(0, index - 2)]
+        if step.opname == "STORE_SUBSCR" and owner.opname in loads and owner.argval in tested:
             return True
     return False

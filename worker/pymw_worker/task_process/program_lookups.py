@@ -18,7 +18,6 @@ from pymw_worker.task_process import findings
 _HELPERS = "os posixpath ntpath string collections collections.abc _collections_abc argparse optparse getopt"
 _HELPERS = frozenset(_HELPERS.split() + [__name__])
 _CHANGING = ("pop", "setdefault")  # methods of os.environ whose callers don't want the program's value
-_STANDARD_LIBRARY = (os.path.dirname(getattr(os, "__file__", sys.prefix)) + os.sep, "<frozen ")
 
 
 def begin():
@@ -36,10 +35,7 @@ def name_program(path):
 
 def is_own_call(frame):
     """Return whether a frame has the program's own code, and no module is being imported."""
-    path, module = frame.f_code.co_filename, str(frame.f_globals.get("__name__"))
-    layers = tuple([each for each in os.environ.get(names.LAYERS_VARIABLE, "").split(os.pathsep) if each])
-    is_library = "-packages" in path or path.startswith(_STANDARD_LIBRARY + layers)
-    if module != "__main__" and (is_library or module.startswith("pymw_")):
+    if not lookup_purpose.is_own_code(frame):
         return False
     while frame is not None:
         if frame.f_code.co_filename.startswith("<frozen importlib._bootstrap"):

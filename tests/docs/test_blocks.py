@@ -69,6 +69,9 @@ def test_a_block_says_its_language(block: Block) -> None:
 def test_what_does_not_run_here_is_right_as_far_as_one_can_see(block: Block) -> None:
     if block.language == "python":
         compile(block.text, str(block), "exec")
+    elif block.language == "diff":
+        above = [each for each in BLOCKS[: BLOCKS.index(block)] if each.language == "python"][-1]
+        compile(block.applied_to(above.text), str(block), "exec")
     else:
         subprocess.run(["bash", "-n", "-c", block.commands], check=True)
 

@@ -83,6 +83,12 @@ def test_only_an_upgrade_raises_the_release_and_it_blocks_all_earlier_versions(o
     assert "OUTDATED" not in old_project.setup()
 
 
+def test_an_upgrade_does_not_continue_a_version_of_an_earlier_release(old_project):
+    """A version that is newer than the last setup otherwise looks like that of an interrupted one."""
+    old_project.database.change("UPDATE app_version SET create_time = UNIX_TIMESTAMP() + 60")
+    assert "version 1.01 of the application" in old_project.setup("--upgrade", "--unsigned")
+
+
 def test_an_assimilator_that_has_ended_does_not_count_as_old(old_project):
     assert old_project.home.read_status().release == UNNAMED
     old_project.setup("--upgrade", "--unsigned")

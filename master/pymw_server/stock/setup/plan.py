@@ -17,6 +17,7 @@ from pymw_packager import launcher_config, recipes
 from pymw_packager.errors import PackagerError
 from pymw_packager.names import APP, folder_name, normal_version, platform_of, version_num, version_text
 from pymw_packager.recipes import Recipe
+from pymw_packager.releases import CURRENT
 from pymw_packager.task_keys import id_of, key_id, read_public
 from pymw_platforms import BROWSER, Platform, PlatformError, all_platforms, load
 from pymw_worker.gpu.cards import CUDA, NVIDIA, OPENCL
@@ -335,6 +336,9 @@ def _is_unfinished(state: Installation, names: set[str]) -> bool:
     versions = {name: state.version(number, name) for name in names}
     added = {name: version for name, version in versions.items() if version}
     if not folders or added.keys() - folders or not all(version.signed for version in added.values()):
+        return False
+    # This release cannot build the same files, and BOINC takes no others under their names.
+    if any(version.release != CURRENT for version in added.values()):
         return False
     # The facts are written last.
     complete = state.facts and all(state.facts_time >= version.created for version in added.values())

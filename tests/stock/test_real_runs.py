@@ -42,6 +42,13 @@ def square(number: int, seconds: float = 0.5) -> int:
     return number * number
 
 
+def write(number: int) -> int:
+    if number == 1:
+        raise ValueError("no sample")
+    Path("out.txt").write_text(str(number), encoding="utf-8")
+    return number
+
+
 def status(run: Path, capsys: pytest.CaptureFixture[str]) -> str:
     capsys.readouterr()
     assert commands.main(["status", str(run)]) == 0
@@ -61,6 +68,41 @@ def test_the_project_finishes_the_promised_calls(server, address, tmp_path, capl
     jobs = server.database.rows(_JOBS)
     with server.only_for(None), pymw.Master("boinc", project=address, run=run) as master:
         assert list(master.map(square, range(calls), timeout=SOON)) == [n * n for n in range(calls)]
+    assert server.database.rows(_JOBS) == jobs
+
+
+def test_collect_saves_values_errors_and_files_without_the_program(
+    server, address, tmp_path, caplog, capsys, monkeypatch
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    run, calls = tmp_path / "sweep", 6
+    with server.only_for(None):
+        master = pymw.Master("boinc", project=address, run=run)
+        try:
+            for number in range(2):
+                master.options(outputs=["*.txt"]).submit(write, number)
+            master.map(square, range(calls), chunksize=3)
+            server.wait_for(lambda: len(server.database.rows(_UNFINISHED)) == 4, LONG, "the jobs")
+            server.wait_for(lambda: PROMISE in caplog.text, LONG, "the promise")
+        finally:
+            master.detach()
+        assert commands.main(["collect", str(run)]) == 0
+        assert "0 tasks collected" in capsys.readouterr().out
+    server.wait_for(lambda: at_project.ask(run, 0.0).done == 4, LONG, "the night's work")
+    for summary in ("4 tasks collected: 3 finished, 1 failed.", "0 tasks collected: 0 finished, 0 failed."):
+        assert commands.main(["collect", str(run)]) == 0
+        assert capsys.readouterr().out.strip() == summary
+    written, failed, *_ = pymw.load_run(run)
+    assert written.files["out.txt"].read_text(encoding="utf-8") == "0"
+    assert "no sample" in failed.traceback
+
+    jobs = server.database.rows(_JOBS)
+    with server.only_for(None), pymw.Master("boinc", project=address, run=run) as master:
+        futures = [master.options(outputs=["*.txt"]).submit(write, number) for number in range(2)]
+        squares = master.map(square, range(calls), chunksize=3, timeout=SOON)
+        assert list(squares) == [n * n for n in range(calls)]
+        assert futures[0].result(SOON) == 0 and type(futures[1].exception(SOON)) is ValueError
+        assert futures[0].files["out.txt"].read_text(encoding="utf-8") == "0"
     assert server.database.rows(_JOBS) == jobs
 
 

@@ -37,7 +37,7 @@ def nap(number):
 
 if __name__ == "__main__":
     with pymw.Master("boinc", project=sys.argv[1], run=sys.argv[2], environment=False) as master:
-        futures = [master.submit(nap, number) for number in range(4)]
+        futures = [master.submit(nap, number) for number in range(int(sys.argv[3]))]
         print(*(future.result() for future in futures))
 """
 _PACKAGE = "import sys; from pymw_packager.cli import main; sys.exit(main())"
@@ -58,17 +58,19 @@ def test_tasks_in_flight_survive_and_old_workers_get_no_new_job(
         assert_refused(places)
 
         arguments = project, tmp_path / "run"
-        with started(program, *arguments, environment=release):
-            server.wait_for(lambda: len(server.database.rows(_RESULTS)) == 4, LONG, "the jobs")
+        with started(program, *arguments, 1, environment=release):
             server.start_clients(1)
             slots = server.folder / "client0"
             server.wait_for(lambda: any(slots.glob("**/slots/*/pymw_*")), LONG, "a running task")
-        server.setup("--upgrade", *server.options)
+        # A project with other applications has no limit of jobs, so the client would take all at once.
+        with server.only_for(None):
+            with started(program, *arguments, 4, environment=release):
+                server.wait_for(lambda: len(server.database.rows(_RESULTS)) == 4, LONG, "the queued jobs")
+            server.setup("--upgrade", *server.options)
         assert server.database.rows(_RESULTS)[0] == (4, 100), "the long task still runs"
-        with started(program, *arguments) as continued:
+        with started(program, *arguments, 4) as continued:
             assert output_of(continued) == "0 1 2 3"
-        results = server.database.rows(_RESULTS)
-        assert len(results) == 4 and (results[0], results[-1]) == ((5, 100), (5, 101))
+        assert server.database.rows(_RESULTS) == [(5, 100), (5, 101), (5, 101), (5, 101)]
         assert "FAULT" not in server.check()
 
         # The client can also run the version for 32 bits.
@@ -79,7 +81,7 @@ def test_tasks_in_flight_survive_and_old_workers_get_no_new_job(
                 assert future.result(LONG) == 1
             assert release_of([future.log["worker"]]) == CURRENT
         assert "version 1.50 of pymw for x86_64-pc-linux-gnu is from a PyMW before 2.0" in server.check()
-        server.setup("--upgrade")
+        server.setup("--upgrade", *server.options)  # pymw_setup has no record of that version
         assert "FAULT" not in server.check()
 
 

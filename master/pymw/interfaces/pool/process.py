@@ -77,10 +77,7 @@ def main(setup: dict[str, Any], initargs: tuple[Any, ...] = ()) -> None:
         _point(2, _descriptor(setup["stderr"]))
     if hasattr(signal, "SIGCHLD"):
         signal.signal(signal.SIGCHLD, signal.SIG_DFL)  # the master may ignore it, but tasks start processes
-    if "key" in setup:
-        multiprocessing.current_process().authkey = setup["key"]
-    if "tracker" in setup:
-        _use_tracker(_descriptor(setup["tracker"]))
+    _join_multiprocessing(setup)
     os.environ.pop(names.SLOT_VARIABLE, None)
     _trace_crashes(_descriptor(setup["crash"]))
     handle = _descriptor(setup["shared"])
@@ -110,6 +107,14 @@ def main(setup: dict[str, Any], initargs: tuple[Any, ...] = ()) -> None:
 def _watch_files() -> None:
     written_files.begin()
     reading.begin()
+
+
+def _join_multiprocessing(setup: dict[str, Any]) -> None:
+    """Use the master's authkey and resource tracker, if it has any."""
+    if "key" in setup:
+        multiprocessing.current_process().authkey = setup["key"]
+    if "tracker" in setup:
+        _use_tracker(_descriptor(setup["tracker"]))
 
 
 def _use_tracker(descriptor: int) -> None:

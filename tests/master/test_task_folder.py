@@ -184,7 +184,9 @@ def test_a_path_that_a_volunteer_s_sandbox_refuses_gives_the_hint(home, name, li
     error = pymw.LoadError(
         f"its sandbox does not allow: {PermissionError(13, 'Permission denied', str(home / name))}"
     )
-    task = Future(SimpleNamespace(name="read", function=read), None, None, Options(), Owner())
+    task = Future(
+        SimpleNamespace(name="read", function=read, shares_jobs=False), None, None, Options(), Owner()
+    )
     differences = Differences(Workers(may_be_here=False, on_volunteers=False), ProgramFolder())
     differences.tell(task, ending.Ending(ending.LOST), error, FileReport(), [])
     assert re.findall(r"(\w+)=\['a/'\]", caplog.text) == lines

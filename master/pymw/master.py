@@ -278,7 +278,7 @@ class Master(concurrent.futures.Executor):
         call = command.sendable(args, kwargs)
         if keyed is None:
             keyed = (call.args, call.kwargs) if self._run is None else call.for_key()
-        if large := self._named_files.allowed_for_command(call.files.large):
+        if call.files.large and (large := self._named_files.allowed_for_command(call.files.large)):
             options = options.changed(files=(*options.files, *large.items()))
         task = self._new_task(command, call.args, call.kwargs, options)
         if call.files.small:

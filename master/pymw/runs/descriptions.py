@@ -14,6 +14,8 @@ import json
 import sqlite3
 from collections import defaultdict
 from collections.abc import Iterable
+from contextlib import suppress
+from types import FunctionType
 from typing import Any, NamedTuple
 
 from pymw_packager.parsing import undisturbed
@@ -38,7 +40,7 @@ class Description(NamedTuple):
         makes_calls: Whether its tasks are chunks; None if that is unknown.
         parameters: The names of a call's arguments by position.
         bound: The arguments of its partial, by name.
-        variables: The small global variables that it reads, by name.
+        variables: The small global and enclosed variables that it reads, by name.
     """
 
     name: str
@@ -62,7 +64,7 @@ def _describe(bundle: CodeBundle, called: Any) -> Description:
     parameters = _parameters(function)
     bound = named(parameters, args) | keywords
     small = small_values.of(bound)
-    variables = small_values.of(_variables(bundle))
+    variables = small_values.of(_enclosed(function) | _variables(bundle))
     secrets = small_values.secrets_among({f"{name}=": each for name, each in small.items()} | variables)
     return Description(
         name_of(function),
@@ -100,6 +102,17 @@ def _variables(bundle: CodeBundle) -> dict[str, Any]:
         if variable in readable and variable != CALLED and not variable.path
         if not variable.module.startswith(INITIALIZER_MODULE)
     }
+
+
+def _enclosed(function: Any) -> dict[str, Any]:
+    """Return the data that a function takes from an enclosing one, as a lambda in a loop of `main` does."""
+    if type(function) is not FunctionType:
+        return {}
+    values = {}
+    for name, cell in zip(function.__code__.co_freevars, function.__closure__ or (), strict=True):
+        with suppress(ValueError):  # the variable has no value yet
+            values[name] = cell.cell_contents
+    return {name: value for name, value in values.items() if not callable(value)}
 
 
 def named(parameters: tuple[str, ...], args: Iterable[Any], skipped: int = 0) -> dict[str, Any]:

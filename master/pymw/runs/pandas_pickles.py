@@ -90,7 +90,7 @@ def _places(places: Any, count: int) -> list[int]:
 def _index(value: StandIn) -> Column:
     _, fields = value.given
     if "levels" in fields:
-        return Levels([_Lazy(level) for level in fields["levels"]], fields["codes"])
+        return Levels([_Lazy(level) for level in fields["levels"]], fields["codes"], fields["names"])
     if "start" in fields:
         return Range(fields["start"], fields["stop"], fields["step"], fields["name"])
     if "left" in fields:

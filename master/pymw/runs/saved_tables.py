@@ -10,6 +10,7 @@ import datetime
 from typing import Any
 
 _MAX_RANGE = 1_000_000  # the longest range that is written as a list
+_MOST_LEVELS = 20  # whose names are shown: a small pickle can repeat a long name many times
 _MICROSECONDS = {"s": 10**6, "ms": 1000, "us": 1, "ns": 0.001}
 _PERIOD_UNITS = {"Y": "Y", "A": "Y", "M": "M", "D": "D", "h": "h", "H": "h", "min": "m", "T": "m", "s": "s"}
 
@@ -30,7 +31,8 @@ class Column:
             categories = rest[0].tolist()
             return [None if code < 0 else categories[code] for code in data.tolist()]
         if kind == "zone":
-            return [str(moment) for moment in data.astype("M8[us]")]
+            moments = map(str, data.astype("M8[us]"))  # in UTC, which must not pass for the local time
+            return [moment if moment == "NaT" else f"{moment}+00:00" for moment in moments]
         if kind == "period":
             return _periods(data, rest[0])
         if kind == "interval":
@@ -72,10 +74,11 @@ def _periods(ordinals: Any, frequency: str) -> list[str]:
 
 
 class Levels(Column):
-    """An index with several levels."""
+    """An index with several levels. Its name lists theirs, as those of a `groupby`."""
 
-    def __init__(self, levels: Any, codes: Any, *_: Any) -> None:
-        super().__init__(None)
+    def __init__(self, levels: Any, codes: Any, names: Any, *_: Any) -> None:
+        are_named = type(names) in (list, tuple) and all(type(name) is str for name in names[:_MOST_LEVELS])
+        super().__init__(None, ", ".join(name[:100] for name in names[:_MOST_LEVELS]) if are_named else None)
         self._levels, self._codes = levels, codes
 
     def tolist(self) -> list[Any]:

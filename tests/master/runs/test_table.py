@@ -72,6 +72,18 @@ def test_a_call_has_its_parameters_and_a_column_for_each_key(master: MakeMaster,
     assert (list(frame["value.error"]), list(frame["loss"])) == (["=1+1"] * 2, [-0.25, -4.0])
 
 
+def test_an_enclosed_variable_tells_rows_apart(master: MakeMaster, run: Path) -> None:
+    def scaled_by(rate: int, password: str) -> Any:
+        return lambda x: x * rate + len(password)
+
+    with master() as each:
+        each.submit(scaled_by(2, "a"), 1).result()
+        each.submit(scaled_by(3, "b"), 1).result()
+    rows = exported(run)
+    assert columns(rows, "x", "rate", "value") == ["1 2 3", "1 3 4"]
+    assert "password" not in rows[0]
+
+
 @pytest.mark.parametrize("is_old", [False, True])
 def test_each_call_of_a_chunk_has_a_row(master: MakeMaster, run: Path, is_old: bool) -> None:
     with master() as each, suppress(ValueError):
@@ -212,6 +224,9 @@ def test_tables_keep_their_labels_and_are_the_same_on_all_interfaces() -> None:
         {"index": ["p", "q"], "values": [1, 2]},
         [1, 2],
     ]
+    grouped = pd.DataFrame({"site": ["x"], "year": [7], "a": [1]}).groupby(["site", "year"]).sum()
+    for dumps in (returned.dumps, values.dumps):
+        assert shown(dumps(grouped)) == {"site, year": [["x", 7]], "a": [1]}
     days = pd.date_range("2020-01-01", periods=4)
     arrays = [
         *([1, 2, 3, 4], [0.5, 1, 2, 3], ["é", None, "", "b"], pd.Categorical(["x", None, "y", "x"])),

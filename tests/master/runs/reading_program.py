@@ -15,7 +15,6 @@ import json
 import logging
 import os
 import runpy
-import sqlite3
 import subprocess
 import sys
 import threading
@@ -75,6 +74,7 @@ class Loader:
 @dataclasses.dataclass
 class Settings:
     mesh: str
+    log: str = "program.log"
 
 
 def own_file(number):
@@ -187,7 +187,15 @@ def with_solver(number):
     return text("solver.out")
 
 
+def with_mark(number):
+    if f"{number}.done" not in os.listdir("marks"):  # noqa: PTH208
+        Path(f"marks/{number}.done").touch()
+    return number
+
+
 def with_database(number):
+    import sqlite3  # a worker's process has not imported it yet
+
     with closing(sqlite3.connect("lab.db")) as database:
         return database.execute("SELECT * FROM rates").fetchall()
 
@@ -244,7 +252,7 @@ OF_NUMBERS = [
     *(own_file, in_branch, with_counter, with_cache, with_decorator, with_class, with_dictionary, with_model),
     *(with_module_cache, with_late_import, with_default, with_caught_error, with_size, with_listing),
     *(with_glob, with_tree, with_log, with_results, beside_inputs, with_update, with_solver, with_database),
-    *(with_script, in_thread, with_system, with_variable, with_copied_variables),
+    *(with_script, in_thread, with_system, with_variable, with_copied_variables, with_mark),
 ]
 CALLS = {function.__name__: (token_of(function), range(3)) for function in OF_NUMBERS} | {
     "by_argument": (token_of(unseen), ["named/0.txt", Path("named/1.txt"), "named/2.txt"]),
@@ -280,4 +288,7 @@ def values_on(road, names):
 
 
 if __name__ == "__main__":
-    print(json.dumps(values_on(sys.argv[1], sys.argv[2:])))
+    with Path(Settings.log).open("a", buffering=1) as log:
+        if sys.platform == "linux":  # elsewhere, a growing log in the settings repeats the calls
+            log.write("started\n")
+        print(json.dumps(values_on(sys.argv[1], sys.argv[2:])))

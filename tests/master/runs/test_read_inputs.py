@@ -30,6 +30,7 @@ FILES = [f"{name}.txt" for name in SINGLE.split()]
 FILES += [
     f"{folder}/{number}.txt" for folder in ("own", "counted", "samples", "named") for number in range(3)
 ]
+FILES += ["marks/notes.txt"]
 FILES += ["listed/a", "globbed/a.csv", "tree/a/a.csv", "mixed/a.csv", "../temporary/temporary.txt"]
 # None of these is an input.
 IRRELEVANT = ["globbed/notes.txt", "tree/a/notes.txt", "listed/.a.swp", "results/7.json", "shared.log"]

@@ -9,6 +9,7 @@ uses.py       what one call has done to files, and which of that counts
 sites.py      who asks for a file: the program's code, a library, or an import
 kept.py       what a process has read for later calls too, as into a cache
 arguments.py  the paths among a call's arguments
+program_outputs.py  those of them that the program is writing
 scope.py      the folders whose files count
 job_report.py how a worker's job tells the program
 states.py     the stamps and digests of files and listings; the master uses it, too

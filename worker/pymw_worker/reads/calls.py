@@ -62,7 +62,7 @@ class Call(object):
         try:
             if process.kept.holders:
                 self._serving, self._replaced = process.kept.for_call(self._key, called)
-            for given in arguments.paths_in(called, values):
+            for given in arguments.paths_in(called, values, process.is_program):
                 self._note_argument(*absolute(given))
         except Exception:
             self.is_incomplete = True

@@ -13,6 +13,11 @@ from pymw_worker.files import evidence, file_watch
 from pymw_worker.reads import calls, sites, states, uses
 from pymw_worker.task_api import watched_functions
 
+try:  # a call that imports sqlite3 then gets the observed `connect`
+    import _sqlite3  # noqa: F401
+except ImportError:
+    pass
+
 _NOT_FOUND = (errno.ENOENT, errno.ENOTDIR)
 _IN_URI = re.compile(r"file:(?://)?([^?#]+)")
 _MOST_LOGS = 10000
@@ -152,9 +157,15 @@ def _open(event, file=None, mode="r", *args, **kwargs):
 
 
 def _open_descriptor(event, path=None, flags=0, mode=None, dir_fd=None, **others):
-    if isinstance(flags, int):
-        is_new = flags & os.O_CREAT and flags & os.O_EXCL
-        _open(event, _text(path, dir_fd), "x" if is_new else int(flags))
+    if not isinstance(flags, int):
+        return
+    if flags & os.O_CREAT and flags & os.O_EXCL:
+        letters = "x"
+    elif flags & os.O_WRONLY and not flags & os.O_TRUNC:  # as in Path.touch: it cannot read, and keeps all
+        letters = "a"
+    else:
+        letters = None
+    _open(event, _text(path, dir_fd), letters or int(flags))
 
 
 def _connect(event, database=None, *args, **kwargs):
@@ -243,7 +254,7 @@ def _variable(event, variables, key=None):
 
 
 def _of_imported_modules():
-    pairs = [(watched_functions.of_module(place), note) for place, note in _OF_MODULES]
+    pairs = [(watched_functions.of_module(*places.split()), note) for places, note in _OF_MODULES]
     return tuple(pairs)
 
 
@@ -263,7 +274,7 @@ _OF_MODULES = (
     ("glob.iglob", _glob),
     ("pathlib.Path.glob", _glob_of_path),
     ("pathlib.Path.rglob", _rglob_of_path),
-    ("sqlite3.connect", _connect),
+    ("_sqlite3.connect sqlite3.dbapi2.connect sqlite3.connect", _connect),
 )
 if os.name == "nt":  # there, these don't call os.stat
     _OF_MODULES += tuple([("ntpath." + name, _test) for name in ("exists", "lexists", "isfile")])

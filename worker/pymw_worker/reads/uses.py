@@ -28,6 +28,7 @@ CERTAIN = 3
 _SMALL = 1 << 20  # bytes of a file that is hashed although the call may be about to write it
 _LARGEST_OUTPUT = 1 << 24  # bytes of a written file that is hashed
 _MOST_OUTPUTS = 100  # of one call that are reported
+_ROUNDING = 2  # seconds by which a file system may round a time up
 _DIGIT = re.compile("[0-9]")
 
 
@@ -74,7 +75,8 @@ class Uses(object):
         status = states.status_of(path)
         if not states.is_file(status):
             return
-        if status.st_mtime >= self._began and self._has_had_children():
+        # A time in the future comes from another clock, and says nothing about who has written the file.
+        if self._began <= status.st_mtime <= time.time() + _ROUNDING and self._has_had_children():
             self.write(path, is_relative, False)
             return
         stamp = states.stamp_of(status)

@@ -113,14 +113,14 @@ def _of_os(name, *more_places):
     return watched
 
 
-def of_module(place):
-    """Return the Watched for the dotted name of a function or method; None until its module is imported."""
+def of_module(place, *more_places):
+    """Return the Watched for the dotted names of a function or method; None until the first is imported."""
     if place not in _by_place:
         holder, name = _resolve(place)
         if not hasattr(holder, name):
             return None
         kind = _WatchedMethod if isinstance(holder, type) else Watched
-        watched = _by_place[place] = kind(getattr(holder, name), [place])
+        watched = _by_place[place] = kind(getattr(holder, name), (place,) + more_places)
         watched.__module__ = place.partition(".")[0]
     return _by_place[place]
 

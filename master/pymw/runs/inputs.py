@@ -28,11 +28,12 @@ from pymw.interfaces.base import Task
 from pymw.programs.code_bundle import CodeBundle
 from pymw.runs import surroundings
 from pymw.runs.input_files import Disk, Entry, Verdict, relative_to
+from pymw.runs.passed_files import PassedFiles
 from pymw.runs.reached_names import ReachedNames
 from pymw.runs.record import TaskRecord
 from pymw.runs.recorder import Recorder
-from pymw.runs.scratch_files import ScratchFiles
 from pymw.runs.store import Change, Store, sqlite_text
+from pymw.system import doubts
 from pymw.tasks import ending, log_facts
 from pymw.tasks.ending import Ending
 
@@ -88,8 +89,9 @@ class Inputs:
             kept.set(_SALT, salt)
         self._program = surroundings.Observer(salt)
         self._disk = Disk(kept, recorder)
-        self._scratch = ScratchFiles(kept, recorder)
+        self._passed = PassedFiles(kept, recorder)
         self._reached = ReachedNames()
+        self._doubts = doubts.Doubts()
         self._warnings = WarnOnce()
         self._blocks: dict[str, str] = {}  # the long ones that the run has, by name
         self._of_maps: dict[tuple[str, ...], tuple[float, _Comparison]] = {}
@@ -121,7 +123,7 @@ class Inputs:
         if program in ("", str(self._store.program)) or log_facts.READS not in end.facts:
             return False
         folder, digests = json.loads(self._store.input_text(name))
-        self._save(task.record, end, folder, lambda variable: digests.get(variable, ""))
+        self._save(task, end, folder, lambda variable: digests.get(variable, ""))
         return True
 
     def save(self, task: Task, end: Ending) -> None:
@@ -132,9 +134,10 @@ class Inputs:
             end.facts = {name: fact for name, fact in end.facts.items() if name != log_facts.READS}
             return
         submitted = task.record.surroundings
-        self._save(task.record, end, submitted.folder, submitted.digest_of)
+        self._save(task, end, submitted.folder, submitted.digest_of)
 
-    def _save(self, record: TaskRecord, end: Ending, folder: str, digest_of: Callable[[str], str]) -> None:
+    def _save(self, task: Task, end: Ending, folder: str, digest_of: Callable[[str], str]) -> None:
+        record = task.record
         end.facts = dict(end.facts)  # other calls may share them
         blocks = [
             block for block in end.facts.pop(log_facts.READS).split("\n") if self._counts(block, record)
@@ -142,8 +145,19 @@ class Inputs:
         names = [entry.name for entry in _entries_of(input_list.VARIABLE, blocks)]
         variables = {name: digest_of(name) for name in names if surroundings.counts(name)}
         end.facts[log_facts.INPUTS] = self._fact(folder, variables, blocks)
+        for entry in _entries_of(input_list.FILE, blocks if self._passed.has_any else ()):
+            if not self._passed.note_reader(record, entry):
+                self._warn_of_round(task, end, _shown(entry.name, folder))
         for entry in _entries_of(input_list.WROTE, blocks):
-            self._scratch.note(record, entry, entry.name, is_saved=False)
+            self._passed.note_writer(record, entry, entry.name, is_saved=False)
+
+    def _warn_of_round(self, task: Task, end: Ending, name: str) -> None:
+        message = (
+            f"{task.work.name} has read {name} as a later call has left it, because the run has returned the "
+            "saved value of the call that writes it first. Start the program again, which computes both"
+        )
+        with doubts.Collecting(end.doubts):
+            self._doubts.warn(terminal.visible(message), topic=(task.work.name, "round"))
 
     def _counts(self, block: str, record: TaskRecord) -> bool:
         """Return False for what the call's process has kept in a place that the call cannot reach."""
@@ -194,6 +208,16 @@ class Inputs:
             if change is not None:
                 self._may_have_unused |= any(not line.startswith("[") for line in saved.lines)
                 return change
+        return self._overwritten(record, saved)
+
+    def _overwritten(self, record: TaskRecord, saved: _Saved) -> ChangedInput | None:
+        """Return a file that a saved call must write again for the next step of its pipeline."""
+        outputs = list(_entries_of(input_list.WROTE, map(self._block_of, saved.lines)))
+        here = record.surroundings.folder
+        for entry in outputs if outputs and self._passed.is_outdated(record) else ():
+            names = entry.names_after_move(saved.folder, here)[:1]
+            if self._disk.verdict(entry, names) is Verdict.CHANGED:
+                return ChangedInput("file", _shown(names[0], here))
         return None
 
     def _comparison_of(self, line: str, folder: str, task: Task, end: Ending) -> _Comparison:
@@ -218,7 +242,7 @@ class Inputs:
             verdict = self._disk.verdict(entry, names)
             if verdict is Verdict.SAME:
                 continue
-            if entry.kind in _READ and self._scratch.has_had(record, entry, names[0], end.finished or 0.0):
+            if entry.kind in _READ and self._passed.has_had(record, entry, names[0], end.finished or 0.0):
                 continue
             shown = _shown(names[-1], here)
             if verdict is Verdict.CHANGED:
@@ -241,7 +265,7 @@ class Inputs:
             self._warnings.warn(terminal.visible(message), topic="missing")
         for entry in _entries_of(input_list.WROTE, map(self._block_of, saved.lines)):
             path = entry.names_after_move(saved.folder, record.surroundings.folder)[0]
-            self._scratch.note(record, entry, path, is_saved=True)
+            self._passed.note_writer(record, entry, path, is_saved=True)
 
     def renew(self, task: Task, end: Ending) -> None:
         """Make a saved ending hold for its files and variables as they are now."""

@@ -2,14 +2,24 @@
 
 import json
 import os
+import random
 import shutil
 import sqlite3
 import subprocess
 import sys
-from contextlib import closing
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing, suppress
 from pathlib import Path
 
+import pymw
 import pytest
+from pymw.runs.input_files import Entry
+from pymw.tasks.findings import Findings
+from pymw_worker.errors import FormatError
+from pymw_worker.formats import input_list
+from pymw_worker.reads.job_report import JobReport
+
+from tests.support import warm_python
 
 pytestmark = pytest.mark.slow
 
@@ -148,3 +158,175 @@ def test_a_run_moves_without_its_raw_data(folder):
     assert computed(first, second) == {"in_branch": [1]}
     (line,) = [line for line in stderr.splitlines() if "missing" in line]
     assert "own/0.txt is missing now" in line
+
+
+# Pipelines, and other roads.
+
+PIPELINE = """
+import json, os, pathlib, signal, sys, pymw
+
+def prepare(round):
+    pathlib.Path("mesh.dat").write_text(f"mesh {round}")
+    if round == 1 and os.path.lexists("kill"):
+        os.remove("kill")
+        os.kill(os.getppid(), signal.SIGKILL)
+        signal.pause()
+    return os.urandom(8).hex()
+
+def solve(round):
+    return open("mesh.dat").read() + open("rate.txt").read(), os.urandom(8).hex()
+
+with pymw.Master(1, run="rounds") as master:
+    for round in range(int(sys.argv[1])):
+        print(json.dumps([master.submit(prepare, round).result(), *master.submit(solve, round).result()]))
+"""
+
+
+def run_script(folder, source, *words):
+    """Return the JSON lines that a script prints, and its stderr."""
+    (folder / "script.py").write_text(source)
+    command = [sys.executable, "script.py", *words]
+    ended = warm_python.run(command, cwd=folder, capture_output=True, text=True, timeout=300)
+    assert ended.returncode in (0, -9), ended.stderr
+    return list(map(json.loads, ended.stdout.splitlines())), ended.stderr
+
+
+def test_rounds_that_share_a_file_resume_and_never_keep_another_rounds_value(tmp_path):
+    append(tmp_path / "rate.txt", "")
+    append(tmp_path / "kill", "")
+    run_script(tmp_path, PIPELINE, "3")
+    first, _ = run_script(tmp_path, PIPELINE, "3")
+    assert [value for _, value, _ in first] == ["mesh 0", "mesh 1", "mesh 2"]
+    assert run_script(tmp_path, PIPELINE, "3") == (first, "")
+
+    append(tmp_path / "rate.txt", "!")
+    assert "solve has read mesh.dat as a later call has left it" in run_script(tmp_path, PIPELINE, "3")[1]
+    mended, stderr = run_script(tmp_path, PIPELINE, "3")
+    assert [value for _, value, _ in mended] == ["mesh 0!", "mesh 1!", "mesh 2!"]
+    assert "later call" not in stderr
+
+
+def test_an_edited_file_counts_for_the_next_step_and_not_for_its_writer(tmp_path):
+    append(tmp_path / "rate.txt", "")
+    ((prepared, _, _),), _ = run_script(tmp_path, PIPELINE, "1")
+    append(tmp_path / "mesh.dat", " refined")
+    ((prepared_again, solved, _),), _ = run_script(tmp_path, PIPELINE, "1")
+    assert (prepared_again, solved) == (prepared, "mesh 0 refined")
+
+
+MEANWHILE = """
+import json, os, pathlib, sys, time, pymw
+
+def slow():
+    with open("table.txt") as file:
+        os.mkdir("has read")
+        while not os.path.lexists("has changed"):
+            time.sleep(0.01)
+        return file.read()
+
+with pymw.Master(1, run="meanwhile") as master:
+    future = master.submit(slow)
+    while not (os.path.lexists("has read") or future.done()):
+        time.sleep(0.01)
+    pathlib.Path("table.txt").write_text(sys.argv[1])
+    os.mkdir("has changed")
+    print(json.dumps(future.result()))
+os.rmdir("has read"), os.rmdir("has changed")
+pathlib.Path("table.txt").write_text("old")
+"""
+
+
+def test_a_value_is_not_used_again_if_its_file_has_changed_during_the_call(tmp_path):
+    append(tmp_path / "table.txt", "old")
+    assert run_script(tmp_path, MEANWHILE, "newer")[0] == ["newer"]
+    assert run_script(tmp_path, MEANWHILE, "old")[0] == ["old"]
+
+
+OTHER_WAYS = """
+import json, os, sys, pandas, pymw
+
+def load():
+    global TABLE
+    TABLE = open("initial.txt").read()
+
+def token(*read):
+    return os.urandom(8).hex()
+
+def with_pandas(name):
+    return token(pandas.read_csv(f"{name}.csv"))
+
+values = {}
+with pymw.Executor(1, initializer=load, run="pool") as executor:
+    values["initializer"] = list(executor.map(lambda _: token(TABLE), range(2)))
+with pymw.Master(1, run="master") as master:
+    values["pandas"] = list(master.map(with_pandas, "abc"))
+    command = pymw.command("cat {}.csv; echo $RANDOM$RANDOM $UNIT", shell=True)
+    values["command"] = [ended.stdout for ended in master.map(command, "ab")]
+    values["variable"] = [master.submit(pymw.command("echo $RATE", shell=True)).result().stdout]
+with pymw.Master("generic", max_workers=1, run="generic") as master:
+    paths = [os.path.abspath("a.csv"), os.path.abspath("b.csv")]
+    values["generic"] = list(master.map(lambda path: token(open(path).read()), paths))
+print(json.dumps(values))
+"""
+
+
+def test_initializers_libraries_commands_and_generic(tmp_path, monkeypatch):
+    for name in ("a.csv", "b.csv", "c.csv", "initial.txt"):
+        append(tmp_path / name, "x\n")
+    (first,), _ = run_script(tmp_path, OTHER_WAYS)
+    append(tmp_path / "a.csv", "1\n")
+    append(tmp_path / "initial.txt")
+    monkeypatch.setenv("RATE", "2")
+    (second,), _ = run_script(tmp_path, OTHER_WAYS)
+    of_first_calls = {name: [0] for name in ("pandas", "command", "variable", "generic")}
+    assert computed(first, second) == {"initializer": [0, 1], **of_first_calls}
+
+
+def test_above_a_gigabyte_the_stamp_decides(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    append(tmp_path / "large.bin")
+    os.truncate("large.bin", 1 << 40)  # reading it would take an hour
+
+    def computed_at():
+        with pymw.Master(ThreadPoolExecutor(1), run="large") as master:
+            return master.submit(lambda path: os.urandom(8), "large.bin").result()
+
+    first = computed_at()
+    assert computed_at() == first
+    os.utime("large.bin", (1, 1))
+    assert computed_at() != first
+
+
+def test_a_program_without_a_run_watches_nothing(tmp_path):
+    source = """
+import json, os, sys, pymw
+def look(_):
+    return [name for name in sys.modules if name.startswith("pymw_worker.reads")], type(os.stat).__name__ == "Watched"
+for interface in ("multicore", "generic"):
+    with pymw.Master(interface, max_workers=1) as master:
+        print(json.dumps([*master.map(look, [1]), look(0)]))
+"""
+    (tmp_path / "script.py").write_text(source)
+    printed = subprocess.check_output([sys.executable, "script.py"], cwd=tmp_path, text=True)
+    unwatched = [[], False]
+    assert list(map(json.loads, printed.splitlines())) == [[unwatched, unwatched]] * 2
+
+
+def test_damaged_reports_are_refused_or_count_as_incomplete():
+    lines = []
+    entries = [(input_list.FILE, f"/data/{number}", "digest", "1 2 3 4", 1) for number in range(40)]
+    JobReport(lines.extend).add(3, input_list.write(entries))
+    assert Findings(lines).reads.of_call(2) == ""
+    blocks = Findings(lines).reads.of_call(3).split("\n")
+    assert [tuple(entry) for block in blocks for entry in input_list.read(block)] == entries
+    assert Findings(lines[1:]).reads.of_call(3).startswith(input_list.INCOMPLETE)
+    chance = random.Random(163)
+    for _ in range(500):
+        position = chance.randrange(len(blocks[1]))
+        damaged = (
+            blocks[1][:position]
+            + chance.choice(['"', "[", "]", "1,", "", "[" * 5000])
+            + blocks[1][position + 1 :]
+        )
+        with suppress(FormatError):
+            assert all(Entry(*fields).kind == input_list.FILE for fields in input_list.read(damaged))

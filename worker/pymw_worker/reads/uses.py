@@ -128,7 +128,9 @@ class Uses(object):
             if path not in self.written:
                 entries += self._entries_of_file(path, file)
         for path, is_relative in list(self._absent.items()):
-            if path not in self.written and (states.status_of(path) is None or self._is_of_others(path)):
+            if path in self.written or path in self._files:  # the call may have waited for it
+                continue
+            if states.status_of(path) is None or self._is_of_others(path):
                 entries.append((ABSENT, path, "", "", is_relative))
         for pattern, (matches, is_relative) in list(self._listings.items()):
             ignored = self._own_names(pattern, matches)

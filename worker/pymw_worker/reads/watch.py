@@ -110,5 +110,13 @@ def note_call(function, args, kwargs, folder=None):
     task.call.note_function(function, args + tuple(kwargs.values()) if kwargs else args)
 
 
+def note_command(paths, variables):
+    """Note the paths and the variables in the command line that this thread is about to run."""
+    task = current()
+    if task is not None:
+        task.call.note_function(None, paths)
+        task.call.uses_of(None).variables.update(variables)
+
+
 if hasattr(os, "register_at_fork"):  # the thread that holds the lock is not in a fork
     os.register_at_fork(after_in_child=lambda: setattr(_process, "lock", threading.RLock()))  # novm

@@ -33,7 +33,7 @@ class Uses(object):
         self.programs = []
         self.script_variables = []
         waiting = missing_list.programs_in(words, self._file_of)
-        self.variables = _variables_in("\n".join(words)) if _has_shell(waiting) else []
+        self.variables = variables_in("\n".join(words)) if _has_shell(waiting) else []
         while waiting and len(self.programs) < _MAX_PROGRAMS:
             program = waiting.pop(0)
             if program not in self.programs:
@@ -63,7 +63,7 @@ class Uses(object):
             if not _has_shell(interpreters):
                 return interpreters
         commands = _COMMENT.sub("", source).replace("\\\n", " ")
-        self.script_variables += _variables_in(commands)
+        self.script_variables += variables_in(commands)
         return interpreters + missing_list.commands_in(commands, self._file_of)
 
 
@@ -84,7 +84,7 @@ def _has_shell(programs):
     return any([os.path.basename(program) in missing_list.SHELLS for program in programs])
 
 
-def _variables_in(commands):
+def variables_in(commands):
     """Return the names of the variables that a shell's commands read before they have set them."""
     set_at = {}
     for assignment in _ASSIGNMENT.finditer(commands):

@@ -29,6 +29,7 @@ _OBEYED_BY_CMD = re.compile('["%!^&|<>\\r\\n]')
 _CLOSED = re.compile("\\\\.|'[^']*'|\"(?:\\\\.|[^\"\\\\])*\"|(?<!\\S)#[^\\n]*", re.DOTALL)
 # How to insert an argument as a part of one word of a shell, by the quote that is open there.
 _IN_QUOTES = {"": '"${%d}"', '"': "${%d}", "'": "'\"${%d}\"'"}
+_WORD_IN_SHELL = re.compile(r"""(?:\{[^{}]*\}|[^\s'";|&()<>])+""")
 _PIECE = 1 << 16  # bytes to read at once
 _SHOWN = 2000  # characters of stderr in the message of a failed program
 
@@ -83,11 +84,29 @@ class Command(object):
                 if os.path.islink(name) and names.SLOT_VARIABLE in os.environ:  # to a read-only download
                     _copy_link(name)
                 os.chmod(name, mode | stat.S_IXUSR)
+        if names.READS in sys.modules:
+            self._note_inputs(args, kwargs)
         try:
             return self.run(args, kwargs, True)
         finally:
             if "pymw_parcels" in sys.modules:  # parcels.py, which has put the call's small files here
                 sys.modules["pymw_parcels"].remove()
+
+    def _note_inputs(self, args, kwargs):
+        """Tell a run of the shell's variables, and of paths that arguments complete, as in data/{}.txt."""
+        from pymw_worker.task_process import command_uses
+
+        def put(match):
+            try:
+                value = self._argument(match.group(2), args, kwargs)
+                return _as_text(_formatted(value, match.group(3)[1:]) if match.group(3) else value)
+            except (AttributeError, TypeError, ValueError):  # it is no field, or `line` reports it
+                return match.group()
+
+        words = _WORD_IN_SHELL.findall(self.words[0]) if self.shell else self.words
+        paths = [FIELD.sub(put, word.rpartition("=")[2]) for word in words if FIELD.search(word)]
+        variables = command_uses.variables_in(self.words[0]) if self.shell else []
+        sys.modules[names.READS].note_command(paths, [name for name in variables if name not in kwargs])
 
     def run(self, args, kwargs, to_repeat=False):
         """Run it; return its returncode, stdout and stderr.

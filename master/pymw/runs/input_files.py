@@ -68,6 +68,8 @@ class Disk:
 
     def verdict(self, entry: Entry, names: list[str]) -> Verdict:
         """Return what has become of an input, given its `names_after_move`."""
+        if len(names) == 1:
+            return self._verdict(entry, names[0])
         verdicts = [self._verdict(entry, name) for name in names]
         if Verdict.CHANGED in verdicts:
             return Verdict.CHANGED

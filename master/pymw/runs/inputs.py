@@ -294,8 +294,11 @@ class Inputs:
 
 def _saved_in(end: Ending) -> _Saved | None:
     fact = end.facts.get(log_facts.INPUTS)
-    if fact is None:  # it has read nothing, or an earlier release has saved it
-        return None
+    return None if fact is None else _parsed(fact)  # it has read nothing, or an earlier release has saved it
+
+
+@lru_cache(maxsize=16)
+def _parsed(fact: str) -> _Saved | None:
     head, *lines = fact.split("\n")
     with suppress(ValueError):
         match json.loads(head):

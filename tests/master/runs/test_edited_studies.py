@@ -18,10 +18,10 @@ import pytest
 from tests.support import warm_python
 from tests.support.soak import rounds
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.soak]
 
-SEEDS = range(rounds(6, 60))
-STARTS = 6
+SEEDS = range(rounds(3, 60))
+STARTS = 8
 NUMBERS = range(4)
 
 # What each function returns, in the order of the program's maps.

@@ -26,6 +26,7 @@ class _Process(object):
         self.tasks = {}
         self.scope = None
         self.is_program = False
+        self.last_blocks = (), []
         self.kept = kept.Kept()
 
 
@@ -34,10 +35,21 @@ process = _Process()
 
 def absolute(given):
     """Return a normalized path, and 1 if it was relative, otherwise 0. Raises OSError."""
-    if os.path.isabs(given):
-        return os.path.realpath(given) if os.pardir in given else os.path.normpath(given), 0
-    # After a link, ".." does not undo the part before it.
-    return os.path.realpath(given) if os.pardir in given else os.path.abspath(given), 1
+    if os.pardir in given:  # after a link, ".." does not undo the part before it
+        return os.path.realpath(given), int(not os.path.isabs(given))
+    is_plain = os.name == "posix" and not ("//" in given or "./" in given or given.endswith((".", "/")))
+    if not is_plain:
+        return os.path.abspath(given), int(not os.path.isabs(given))
+    return (given, 0) if given.startswith("/") else (os.getcwd().rstrip("/") + "/" + given, 1)
+
+
+def _blocks_of(entries):
+    """Return what input_list.write does. The calls of a map often read the same."""
+    last_entries, blocks = process.last_blocks
+    if entries != last_entries:
+        blocks = input_list.write(list(entries))
+        process.last_blocks = entries, blocks
+    return blocks
 
 
 class Call(object):
@@ -129,7 +141,7 @@ class Call(object):
         blocks = []
         for holder in inherited:
             blocks += holder.blocks(self._named, own.written if own else ())
-        return blocks + input_list.write(entries + own.outputs()) if own else blocks
+        return blocks + _blocks_of(tuple(entries + own.outputs())) if own else blocks
 
     def _keep_for_owner(self, owner, of_owner):
         holder = process.kept.of_owner(owner, self._key)

@@ -185,7 +185,8 @@ class Uses(object):
     def outputs(self):
         """Return the entries for the files that the call has written anew."""
         entries = []
-        for path in [path for path in self.written if path not in self._appended][:_MOST_OUTPUTS]:
+        anew = [path for path in self.written if path not in self._appended]
+        for path in anew[:_MOST_OUTPUTS]:
             status = states.status_of(path)
             if states.is_file(status):
                 stamp = states.stamp_of(status)

@@ -208,4 +208,4 @@ class Runner:
 
 def _has_words(report: Report) -> bool:
     """Return whether a task has written to stdout or stderr, or logged something."""
-    return len(report) > 3 and bool(report[5] or report[6])
+    return len(report) > 4 and bool(report[5] or report[6])

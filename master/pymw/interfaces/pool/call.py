@@ -67,11 +67,11 @@ class Outcome(NamedTuple):
     def report(self, streams: Streams) -> Report:
         """Return the task's report, with the output since the last one."""
         head = self.head
-        details = (*streams.take(), self.left, self.records, self.reads, *self.unsynced)
+        details = (*streams.take(), self.left, self.records, *self.unsynced)
         if len(head) == 2 and not any(details):
-            return (head[1], self.started, self.finished)
+            return (head[1], self.reads, self.started, self.finished)
         empty_fields = ("", "", "")[len(head) - 2 :]
-        return (*head, *empty_fields, *details, self.started, self.finished)
+        return (*head, *empty_fields, *details, self.reads, self.started, self.finished)
 
 
 def run(
@@ -156,17 +156,15 @@ def _not_run(error: BaseException) -> Report:
 def ending_of(report: Report, facts: dict[str, str]) -> Ending:
     """Return the Ending for a report of the process with these facts."""
     unsynced: Sequence[str] = ()
-    if len(report) == 3:
-        data, started, finished = report
+    if len(report) == 4:
+        data, reads, started, finished = report
         record = CallRecord(ending.VALUE, data)
     else:
-        status, data, kind, message, trace, stdout, stderr, left, records, reads, *rest = report
-        *unsynced, started, finished = rest
-        if reads:
-            facts = {**facts, log_facts.READS: reads}
+        status, data, kind, message, trace, stdout, stderr, left, records, *rest = report
+        *unsynced, reads, started, finished = rest
         log = CallLog.of_streams({"left": "\n".join(left)} if left else {}, stdout, stderr, records)
         record = CallRecord(status, data, kind, message, trace, log)
-    end = call_record.ending_of(record, facts)
+    end = call_record.ending_of(record, {**facts, log_facts.READS: reads} if reads else facts)
     end.started, end.finished = started, finished
     end.elapsed = finished - started
     end.unsynced = unsynced

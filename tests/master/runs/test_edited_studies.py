@@ -21,7 +21,7 @@ from tests.support.soak import rounds
 pytestmark = [pytest.mark.slow, pytest.mark.soak]
 
 SEEDS = range(rounds(3, 60))
-STARTS = 8
+STARTS = 7
 NUMBERS = range(4)
 
 # What each function returns, in the order of the program's maps.

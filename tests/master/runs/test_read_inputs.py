@@ -301,7 +301,8 @@ def test_a_program_without_a_run_watches_nothing(tmp_path):
     source = """
 import json, os, sys, pymw
 def look(_):
-    return [name for name in sys.modules if name.startswith("pymw_worker.reads")], type(os.stat).__name__ == "Watched"
+    loaded = [name for name in sys.modules if name.startswith("pymw_worker.reads")]
+    return loaded, type(os.stat).__name__ == "Watched"
 for interface in ("multicore", "generic"):
     with pymw.Master(interface, max_workers=1) as master:
         print(json.dumps([*master.map(look, [1]), look(0)]))

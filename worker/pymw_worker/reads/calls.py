@@ -17,12 +17,13 @@ class _Process(object):
         watchers: How many calls of watch.begin have had no `end`.
         tasks: The running ones, by the ids of their threads.
         is_program: Whether this is the program's own process.
-        modules: The length of sys.modules when the observers were last installed.
+        awaited: The modules with functions to observe that are not imported yet.
     """
 
     def __init__(self):
         self.lock = threading.RLock()
-        self.watchers = self.modules = 0
+        self.watchers = 0
+        self.awaited = ()
         self.tasks = {}
         self.scope = None
         self.is_program = False

@@ -4,6 +4,7 @@ An observer gets the call's error number or None, and then its arguments.
 """
 
 import errno
+import glob  # noqa: F401  so that it is observed even in the call that first imports it
 import os
 import re
 import sys
@@ -31,7 +32,8 @@ _loop = [None]  # the place in the code of the last loop over os.environ
 
 def install():
     """Observe the functions of those modules that are imported."""
-    _process.modules = len(sys.modules)
+    packages = set([place.partition(".")[0] for place, _ in _OF_MODULES])
+    _process.awaited = [package for package in packages if package not in sys.modules]
     for function, note in _OBSERVERS + _of_imported_modules():
         if function is not None and function not in _installed:
             _installed[function] = _observer(note)

@@ -105,8 +105,9 @@ def note_call(function, args, kwargs, folder=None):
         return
     if folder:
         _process.scope.add_home(folder)
-    if len(sys.modules) != _process.modules:
-        observers.install()
+    for module in _process.awaited:
+        if module in sys.modules:
+            observers.install()
     task.call.note_function(function, args + tuple(kwargs.values()) if kwargs else args)
 
 

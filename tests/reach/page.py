@@ -84,20 +84,22 @@ was not tried.
 
 | what was tried | BOINC 1.2.1 | BOINC 1.4.7 | BOINC 1.6.2 | commit `c5c6cb79` |
 | --- | --- | --- | --- | --- |
-| `monte_pi.py` runs, and `pymw_setup --check` finds no fault | 1.2.0 | 1.2.0 | 1.11.0 | 1.2.0 |
+| `monte_pi.py` runs, and `pymw_setup --check` finds no fault | 1.2.0 | 1.2.0 | 2.0.0 | 1.2.0 |
 | a task brings numpy, by directory and by URL | 1.2.0 | 1.2.0 | 1.11.0 | 1.2.0 |
 | two programs use different versions of numpy at once | 1.2.0 | 1.2.0 | 1.11.0 | 1.2.0 |
-| each client gets the packages for its platform | 1.2.0 | 1.2.0 | 1.11.0 | 1.2.0 |
+| each client gets the packages for its platform | 1.2.0 | 1.2.0 | 2.0.0 | 1.2.0 |
 | 300 tasks that fit no computer delay no others | 1.2.0 | 1.2.0 | 1.11.0 | 1.2.0 |
 | PyMW reports a full feeder, and cancelling frees it | 1.2.0 | 1.2.0 | 1.11.0 | 1.2.0 |
 | PyMW reports a failing scheduler and a lost plan class | 1.2.0 | 1.2.0 | 1.11.0 | 1.2.0 |
 | two platforms check a task that needs packages | | 1.2.0 | 1.11.0 | 1.2.0 |
 | packages with `--cores`, messages and a restarted run | | 1.2.0 | 1.11.0 | 1.2.0 |
 | packages with `--gpu`, on a GPU that software simulates | | 1.2.0 | 1.11.0 | 1.2.0 |
-| an upgrade while tasks are unfinished | | 1.2.0 | 1.11.0 | 1.2.0 |
-| by directory and URL: values, exceptions, a quorum, a task that always dies, cancelling | | | 1.11.0 | |
-| by directory and URL: a program is killed or leaves, and finds its jobs again | | | 1.11.0 | |
-| a new app version takes over from the old one | | | 1.11.0 | |
+| an upgrade while tasks are unfinished | | 1.2.0 | 2.0.0 | 1.2.0 |
+| by directory and URL: values, exceptions, a quorum, a task that always dies, cancelling | | | 2.0.0 | |
+| by directory and URL: a program is killed or leaves, and finds its jobs again | | | 2.0.0 | |
+| a new app version takes over from the old one | | | 2.0.0 | |
+| by directory and URL: `pymw collect` saves values, errors and files | | | 2.0.0 | |
+| an outdated server refuses jobs, and an outdated app version gets none | | | 2.0.0 | |
 | an upgrade keeps its packages; the code signing key is offline | | | 1.11.0 | |
 | the remedy for a transitioner that exits with "Duplicate entry" | | | 1.11.0 | |
 | old batches are deleted, and a crashing `db_purge` recovers; `--check` behind `mod_cgid` | | | 1.11.0 | |

@@ -222,16 +222,16 @@ def test_what_an_argument_drops_from_its_pickle_is_not_advised(study, caplog):
     assert list(strings.in_values([model])) == []
 
 
-def test_the_announcement_has_the_function_s_name_and_the_files_of_all_calls(master, study, capsys):
+def test_the_announcement_has_the_function_s_name_and_the_files_of_all_calls(study, capsys):
     for number in range(4):
         Path(f"tables/{number}.csv").touch()
     task = function_of("return open(f'tables/{n}.csv').read()", study, "count")
-    list(master.options(files=True).map(functools.partial(task), range(4)))
+    with pymw.Master("generic", max_workers=1, files=True) as master:
+        list(master.map(functools.partial(task), range(4)))
     announcement = capsys.readouterr().err
-    assert (
-        "could read count with" in announcement
-        and "0.csv, tables/1.csv, tables/2.csv, tables/3.csv" in announcement
-    )
+    assert "could read count with" in announcement
+    listing = Path(re.search("the whole list is in (.*)", announcement)[1]).read_text()
+    assert all(f"tables/{number}.csv" in listing for number in range(4))
 
 
 @pytest.mark.parametrize(

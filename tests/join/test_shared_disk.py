@@ -117,6 +117,23 @@ with lab.master(shared_disk=True) as master:
     futures = list(map(master.options(shared_disk=False).submit, commands))
     print("value", json.dumps([statuses, [getattr(each.exception(), "__notes__", []) for each in futures]]))
 """
+LEFT = """
+import json, os, sys, time, lab
+
+def rate(number):
+    with open("rates.log", "a") as log:
+        print(number, file=log)
+    return open(f"rate{number}.txt").read().strip() + (os.getenv("UNIT") if number == 2 else "")
+
+with lab.master(run="left", shared_disk=True) as master:
+    values = master.map(rate, range(4))
+    if sys.argv[1:]:
+        while not os.path.exists("leave"):
+            time.sleep(0.1)
+        master.detach()
+    else:
+        print("value", json.dumps(list(values)))
+"""
 ELSEWHERE = """
 import lab, os
 
@@ -193,6 +210,24 @@ def test_each_call_continues_from_its_own_checkpoint_after_a_failure(node: Compu
     assert len(list(checkpoints.glob("*/*"))) == 21
     assert value_of(start(node, "cd study && python failing.py")) == list(map(repr, range(21)))
     assert not list(checkpoints.iterdir())
+
+
+def test_a_start_compares_the_inputs_of_calls_that_ended_while_it_was_away(node: Computer) -> None:
+    node.put("study/left.py", LEFT.encode())
+    prepare = "export UNIT=m && cd study && for n in 0 1 2 3; do echo $n > rate$n.txt; done"
+    program = start(node, f"{prepare} && python left.py leave && sbatch ../join.sh")
+    program.wait_to_say("you may now stop this program")
+    node.run("touch study/leave")
+    assert program.wait() == 0, program.said()
+
+    def status() -> str:
+        return node.run(". /ada/profile && cd study && python -m pymw status left")
+
+    wait_for(lambda: "4 of 4 calls" in status(), "the calls' end", SOON, status)
+    again = "cd study && UNIT=m python left.py"
+    assert value_of(start(node, f"echo 7 > study/rate1.txt && {again}")) == ["0", "7", "2m", "3"]
+    assert value_of(start(node, f"echo 8 > study/rate3.txt && {again}")) == ["0", "7", "2m", "8"]
+    assert sorted(node.run("cat study/rates.log").split()) == list("011233")
 
 
 @only_soaking("starts a further node")

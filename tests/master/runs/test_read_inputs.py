@@ -214,6 +214,13 @@ def test_an_edited_file_counts_for_the_next_step_and_not_for_its_writer(tmp_path
     assert (prepared_again, solved) == (prepared, "mesh 0 refined")
 
 
+def test_a_step_writes_its_file_again_after_an_edit_is_undone(tmp_path):
+    append(tmp_path / "rate.txt", "")
+    edited = PIPELINE.replace('f"mesh {round}"', '"finer"')
+    solved = [run_script(tmp_path, source, "1")[0][0][1] for source in (PIPELINE, edited, PIPELINE)]
+    assert solved == ["mesh 0", "finer", "mesh 0"]
+
+
 MEANWHILE = """
 import json, os, pathlib, sys, time, pymw
 

@@ -16,11 +16,12 @@ from pymw_packager.plurals import counted
 
 from pymw.errors import RunError
 from pymw.interfaces.base import Task
+from pymw.programs.changes.traits import VARIABLE
 from pymw.runs import call_digests, change_lines, record, store
 from pymw.runs.call_digests import SavedArguments
 from pymw.runs.earlier_values import EarlierValues, Source, Sources
 from pymw.runs.store import Store, StoredTask
-from pymw.runs.versions import Family, Traits, Version, differences
+from pymw.runs.versions import Family, Traits, Version, differences, has_moved_parameters
 from pymw.tasks import log_facts
 from pymw.tasks.ending import Ending
 from pymw.terminal import visible
@@ -53,6 +54,9 @@ class _Found(NamedTuple):
 class Adoption:
     """One declaration for one family. Callers must hold a lock. Its methods raise RunError.
 
+    Attributes:
+        has_refused: Whether it has said why some values don't pair.
+
     Args:
         first: The first version that the program calls after the declaration.
         new_number: Returns the number for a new task.
@@ -73,7 +77,8 @@ class Adoption:
         self._equal_calls = Counter[tuple[int, bytes]]()  # so far, by version and digest
         self._counts = Counter[int]()  # adopted values, by the version that has computed them
         self._copies: dict[tuple[Version, Version | None], list[int]] = {}  # by their new and old version
-        self._has_spoken = False
+        self.has_refused = False
+        self._named: set[str] = set()  # the changes that a line has told
 
     def covers(self, version: Version) -> bool:
         """Return False for a version that a notebook has made by a further edit."""
@@ -100,7 +105,8 @@ class Adoption:
                 continue
             key = new.version.number, digest
             if found is None and not is_finished:
-                found = self._find(new, digest, self._equal_calls[key])
+                bound = call.function.args if call.function else new.row.args
+                found = self._find(new, digest, self._equal_calls[key], len(bound) + len(call.args))
             self._equal_calls[key] += 1
             counted_calls.append(key)
         if found is not None and arguments.is_chunk:
@@ -114,15 +120,20 @@ class Adoption:
         # Nothing shows which values their variables had.
         return [] if self._family.distinguishing else self._values.of_undescribed()
 
-    def _find(self, new: NewTask, digest: bytes, ordinal: int) -> _Found | None:
+    def _find(self, new: NewTask, digest: bytes, ordinal: int, positional: int) -> _Found | None:
         """Return the value of the newest version that has one for a call, after this many equal calls."""
         for version in self._family.line_of(new.version):
             sources = self._values.of_version(version).get(digest, [])
             if version is new.version and not (new.names_files or new.row.makes_calls):
                 # These are other tasks of this program, which it finds by their keys.
                 sources = [source for source in sources if source.function != new.row.function]
-            if ordinal < len(sources):
+            if ordinal >= len(sources):
+                continue
+            if not has_moved_parameters(version.parameters, new.version.parameters, positional):
                 return _Found(sources[ordinal], version)
+            if not self.has_refused:
+                self.has_refused = True
+                log.warning("%s", change_lines.moved_parameters(self._family.name, version.number))
         for of_row in self._undescribed():
             sources = of_row.get(digest, [])
             if new.names_files and len(sources) > 1:  # nothing shows which of them has had the last files
@@ -160,8 +171,9 @@ class Adoption:
 
     def _count(self, version: int, changes: list[str], calls: int = 1) -> None:
         self._counts[version] += calls
-        if not self._has_spoken:
-            self._has_spoken = True
+        # An older version may have had other values in its variables than the one of the first line.
+        if not self._named or any(each.startswith(VARIABLE) for each in set(changes) - self._named):
+            self._named.update(changes)
             log.warning("%s", change_lines.adopting(self._family.name, changes))
 
     def check(self) -> None:

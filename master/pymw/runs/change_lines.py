@@ -54,6 +54,14 @@ def unclear(name: str) -> str:
     )
 
 
+def moved_parameters(name: str, version: int) -> str:
+    """Return why calls with equal positional arguments don't pair."""
+    return visible(
+        f"adopting no values of {name} from version {version} for calls whose arguments now go to other "
+        "parameters"
+    )
+
+
 def nothing_adopted(name: str) -> str:
     """Return the last line about a declaration that has had no effect."""
     return visible(f"{name} has adopted no values: the run had none for the calls that were missing")

@@ -40,11 +40,13 @@ class Declarations:
     Attributes:
         store: Its run.
         names: Of the functions; each has an object that is new for each declaration.
+        has_new: Whether one was made while the master was open.
     """
 
     def __init__(self, kept: Store) -> None:
         self.store = kept
         self.names: dict[str, object] = {}
+        self.has_new = False
         self._used: dict[str, object] = {}
         self._folder = kept.folder.resolve()
 
@@ -60,6 +62,7 @@ class Declarations:
         """Declare for this master's next calls, or else for the next start. Raises RunError."""
         save(self.store, name)
         self.names[name] = object()
+        self.has_new = True
 
     def use(self, *names: str) -> object | None:
         """Return the declaration for a function that has these names, if there is one. Raises RunError."""

@@ -141,7 +141,8 @@ class Edits:
             if is_declared:
                 self._begin_adoption(family, version, declaration)
             is_interactive = hasattr(sys, "ps1") or terminal.ipython_shell() is not None
-            self._recorder.write(*family.note_use(version, is_interactive, wrapped.is_anonymous))
+            is_edited_live = is_interactive or self._declarations.has_new  # some notebooks have no shell
+            self._recorder.write(*family.note_use(version, is_edited_live, wrapped.is_anonymous))
             use = _Use(row, family, version, [])
             use.predecessors = self._predecessors(use, new.bundle.entry)
             if (adoption := self._adoption_of(use)) and not is_interactive:
@@ -211,8 +212,13 @@ class Edits:
     def _of_other_lines(self, use: _Use) -> list[_Predecessor]:
         """Return the rows that may be this one's, as if one of several lambdas has been edited."""
         variables = {label for label in use.family.distinguishing if label.startswith(traits.VARIABLE)}
-        others = self._rows_in(list(use.family.versions.values())[::-1], use, can_be_adopted=False)
-        return [other for other in others if not variables.issuperset(other.changes)]
+        found = []
+        for other in self._rows_in(list(use.family.versions.values())[::-1], use, can_be_adopted=False):
+            # A loop's new round is no edit, and the rounds that follow it may still have values to adopt.
+            if changes := [label for label in other.changes if label not in variables]:
+                can_be_adopted = use.family.distinguishing.isdisjoint(changes)
+                found.append(other._replace(changes=changes, can_be_adopted=can_be_adopted))
+        return [other for other in found if other.can_be_adopted] or found
 
     def _rows_in(self, versions: list[Version], use: _Use, can_be_adopted: bool) -> list[_Predecessor]:
         found, binding = [], use.row.binding
@@ -285,9 +291,11 @@ class Edits:
         stored = self._services.find(task.record)
         names_files = bool(new.call.files) or call_digests.FILES_KEYWORD in new.kwargs
         with self._lock:
-            is_unclear = (
-                use.predecessors and not adoption.has_values_for(use.version) and not use.version.last_use
+            has_doubts = any(
+                not other.can_be_adopted or change_lines.UNKNOWN in other.changes
+                for other in use.predecessors
             )
+            is_unclear = has_doubts and not adoption.has_values_for(use.version) and not use.version.last_use
             if is_unclear and use.family not in self._explained:
                 self._explained.add(use.family)
                 log.warning("%s", change_lines.unclear(use.family.name))
@@ -302,7 +310,7 @@ class Edits:
         _, adoption = self._adoptions.pop(family)
         if summary := adoption.summary():
             log.warning("%s", summary)
-        elif family not in self._explained:
+        elif family not in self._explained and not adoption.has_refused:
             log.warning("%s", change_lines.nothing_adopted(family.name))
 
     def forget(self) -> None:

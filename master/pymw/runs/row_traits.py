@@ -57,6 +57,7 @@ def of(task: Task, bundle: CodeBundle, wrapped: Wrapped, is_joblib: bool, interf
         parts,
         bundle.makes_calls,
         is_joblib,
+        wrapped.parameters,
     )
 
 

@@ -16,7 +16,7 @@ from __future__ import annotations
 import json
 import sqlite3
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
@@ -47,6 +47,7 @@ class Traits(NamedTuple):
         parts: Digests by their labels.
         makes_calls: Whether its tasks are chunks.
         is_joblib: Whether each call has the function among its arguments.
+        parameters: As in traits.Wrapped.
     """
 
     function: int
@@ -58,6 +59,7 @@ class Traits(NamedTuple):
     parts: Parts
     makes_calls: bool
     is_joblib: bool
+    parameters: Sequence[str] = ()
 
     @property
     def binding(self) -> str:
@@ -72,6 +74,7 @@ class Version:
     Attributes:
         number: Its position among the versions of all functions with its name.
         rows: By their binding.
+        parameters: As in Traits.
         last_use: The number of the last start before this one that has called it; 0 if none has.
         is_in_use: Whether this start has called it.
     """
@@ -79,6 +82,7 @@ class Version:
     number: int
     parts: Parts = field(default_factory=dict)
     rows: defaultdict[str, list[Traits]] = field(default_factory=lambda: defaultdict(list))
+    parameters: Sequence[str] = ()
     last_use: int = 0
     is_in_use: bool = False
 
@@ -93,6 +97,12 @@ def differences(one: Mapping[str, str], other: Mapping[str, str]) -> list[str]:
     return changed + sorted(
         label for label in one.keys() ^ other.keys() if label.startswith(_COUNT_IF_MISSING)
     )
+
+
+def has_moved_parameters(one: Sequence[str], other: Sequence[str], arguments: int) -> bool:
+    """Return whether this many positional arguments fill other parameters; a new name alone is no move."""
+    pairs = zip(one[:arguments], other[:arguments], strict=False)
+    return any(name != other_name and (name in other or other_name in one) for name, other_name in pairs)
 
 
 class Family:
@@ -124,7 +134,7 @@ class Family:
     def add(self, row: Traits, number: int) -> Version:
         """Add a row to the version with this number, and return that."""
         if number not in self.versions:
-            self.versions[number] = Version(number, dict(row.parts))
+            self.versions[number] = Version(number, dict(row.parts), parameters=row.parameters)
             self._by_variant[self._variant(row.parts)].append(self.versions[number])
         version = self.versions[number]
         version.parts.update(row.parts)
@@ -193,8 +203,11 @@ class Versions:
         return self._families[full_name]
 
     def full_names(self, word: str) -> list[str]:
-        """Return the full names of the functions that have this name, or this full name."""
-        return [word] if word in self._families else sorted(self._full_names.get(word, ()))
+        """Return the full names of the functions that have this name, such as "fit" or "Model.fit"."""
+        if word in self._families:
+            return [word]
+        qualified = {full_name for full_name in self._families if full_name.endswith("." + word)}
+        return sorted(self._full_names.get(word) or qualified)
 
     def names(self) -> list[str]:
         """Return the names of all described functions."""

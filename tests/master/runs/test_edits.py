@@ -151,6 +151,44 @@ def test_a_loop_over_a_variable_is_no_edit_and_each_round_keeps_its_own_values(s
     assert rounds(2, [4, 2, 1]) == [(4, 2), (2, 1), (1, 1)]
 
 
+def test_a_new_first_round_does_not_hide_that_the_others_can_be_adopted(script: Script) -> None:
+    def rounds(edit: int, scales: list[int]) -> None:
+        program = script.edit(edit)
+        with script.start() as master:
+            for program.SCALE in scales:
+                master.submit(program.fit, 1).result()
+
+    rounds(1, [1, 2])
+    rounds(2, [3, 1])
+    (line,) = script.said
+    assert line.startswith("computing fit again, because the code of helper has changed. To keep")
+    script.adopt("fit")
+    rounds(3, [4, 2])
+    assert script.said[0].startswith("adopting the finished values of fit")
+
+
+def test_a_changed_default_is_named_by_its_parameter(script: Script) -> None:
+    script.map(script.edit(1).fit, [1])
+    edited = script.edit(1).fit
+    edited.__defaults__ = (2,)
+    script.map(edited, [1])
+    assert "because the variable fit.rate has changed" in script.said[0]
+
+
+def test_an_older_versions_other_variable_is_named_before_its_values_are_adopted(script: Script) -> None:
+    script.map(script.edit(1, scale=5).fit, range(3))
+    script.map(script.edit(1).fit, range(1))
+    script.adopt("fit")
+    script.map(script.edit(2).fit, range(3))
+    assert ["SCALE" in line for line in script.said] == [False, True, False]
+
+
+def test_a_method_may_be_named_with_its_class(script: Script) -> None:
+    script.map(script.edit(1).Model(2).predict, [1])
+    script.adopt("Model.predict")
+    assert script.map(script.edit(2).Model(2).predict, [1]) == [(2, 1)]
+
+
 def test_values_are_taken_back_if_a_second_version_makes_their_pairing_unclear(script: Script) -> None:
     script.map(script.edit(1).fit, [1])
     script.adopt("fit")
@@ -227,6 +265,27 @@ def test_calls_pair_by_the_wrapped_function_and_all_arguments(script: Script, in
     assert calls(2, [4, 3, 2]) == [(4, 2)] * 4 + [(3, 1)] * 4 + [(2, 1)] * 4
     versions = {row["version"] for row in script.table() if row["function"] in ("fit", "predict", "use")}
     assert versions == {"1", "2"}
+
+
+@pytest.mark.parametrize(
+    ("edited", "edit"),
+    [
+        (lambda b, a: 2, 2),
+        (lambda a, new, b=0: 2, 2),
+        (lambda a, renamed: 2, 1),
+        (lambda a, b, d=0, c=0: 2, 1),
+    ],
+)
+def test_arguments_that_go_to_other_parameters_dont_pair(script: Script, edited: Any, edit: int) -> None:
+    def call(function: Any) -> Any:
+        function.__qualname__ = "<lambda>"
+        with script.start() as master:
+            return master.submit(partial(function, 1), 2).result()
+
+    call(lambda a, b, c=0: 1)
+    script.adopt("<lambda>")
+    assert call(edited) == edit
+    assert ("now go to other parameters" in script.said[0]) == (edit == 2)
 
 
 def test_markers_are_never_mixed_up(script: Script) -> None:
@@ -359,6 +418,13 @@ def test_a_notebook_adopts_while_its_master_is_open(script: Script, notebook: py
     assert edits(list(notebook.map(mended, range(3)))) == [1, 2, 1]
     assert edits(list(notebook.map(script.edit(3).fit, range(3)))) == [3, 3, 3]
     assert script.said[-1].startswith("computing fit again, because the code of helper has changed")
+
+
+def test_a_notebook_without_a_shell_may_edit_again_after_it_has_adopted(script: Script) -> None:
+    with script.start() as master:
+        master.submit(script.edit(1).fit, 1).result()
+        pymw.adopt(script.run, "fit")
+        assert edits([master.submit(script.edit(edit).fit, 1).result() for edit in (2, 3)]) == [1, 3]
 
 
 def forget_traits(run: Path) -> None:

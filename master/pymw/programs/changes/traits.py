@@ -10,6 +10,7 @@ code has changed, and `model` is still the same argument.
 from __future__ import annotations
 
 import hashlib
+import inspect
 import marshal
 import os
 from collections.abc import Iterator
@@ -60,6 +61,14 @@ class Wrapped(NamedTuple):
         """The name with its module and its class. All lambdas of one scope have the same."""
         qualified = getattr(self.function, "__qualname__", None)
         return f"{getattr(self.function, '__module__', '')}.{qualified}" if qualified else self.name
+
+    @property
+    def parameters(self) -> list[str]:
+        """The names of its positional parameters; none if it is not written in Python."""
+        function = inspect.unwrap(self.function) if type(self.function) is FunctionType else None
+        if type(function) is not FunctionType:
+            return []
+        return list(function.__code__.co_varnames[: function.__code__.co_argcount])
 
     @property
     def is_anonymous(self) -> bool:
@@ -138,11 +147,16 @@ def of_own_code(function: Any) -> str:
     return _digest(function)
 
 
+def _by_parameter(function: FunctionType, defaults: tuple[Any, ...]) -> dict[str, Any]:
+    code = function.__code__
+    names = code.co_varnames[: code.co_argcount]
+    return dict(zip(reversed(names), reversed(defaults), strict=False))
+
+
 def enclosed(function: FunctionType) -> dict[str, Any]:
     """Return what a lambda or a closure has besides its code and its globals, by name."""
     code = function.__code__
-    names = code.co_varnames[: code.co_argcount]
-    values = dict(zip(reversed(names), reversed(function.__defaults__ or ()), strict=False))
+    values = _by_parameter(function, function.__defaults__ or ())
     values.update(function.__kwdefaults__ or {})
     values.update(vars(function))
     for name, cell in zip(code.co_freevars, function.__closure__ or (), strict=True):
@@ -180,8 +194,15 @@ def _of_program(program: Program, wrapped: Wrapped) -> Iterator[tuple[str, str]]
         yield label, _digest(definition, partial(ProgramKeyPickler, snapshot=snapshot))
     pickler = partial(_VariablePickler, snapshot=snapshot)
     for variable, value in program.sent.items():
-        if variable != CALLED and variable in snapshot.variables.readable:
-            yield VARIABLE + variable.display_name(), _digest(value, pickler)
+        if variable == CALLED or variable not in snapshot.variables.readable:
+            continue
+        label = VARIABLE + variable.display_name()
+        owner = snapshot.definitions.functions.get(variable._replace(name="__code__"))
+        if owner is not None and variable.name == "__defaults__" and type(value) is tuple:
+            for name, default in _by_parameter(owner, value).items():
+                yield f"{label}.{name}", _digest(default, pickler)
+        else:
+            yield label, _digest(value, pickler)
 
 
 def _of_members(bundle: CodeBundle) -> Iterator[tuple[str, str]]:

@@ -65,7 +65,9 @@ class Wrapped(NamedTuple):
     @property
     def parameters(self) -> list[str]:
         """The names of its positional parameters; none if it is not written in Python."""
-        function = inspect.unwrap(self.function) if type(self.function) is FunctionType else None
+        function = self.function
+        if type(function) is FunctionType:  # another object may have any attribute, also __wrapped__
+            function = inspect.unwrap(function, stop=lambda each: type(each) is not FunctionType)
         if type(function) is not FunctionType:
             return []
         return list(function.__code__.co_varnames[: function.__code__.co_argcount])

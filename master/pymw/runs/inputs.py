@@ -34,8 +34,9 @@ from pymw.runs.record import TaskRecord
 from pymw.runs.recorder import Recorder
 from pymw.runs.store import Change, Store, sqlite_text
 from pymw.system import doubts
-from pymw.tasks import ending, log_facts
+from pymw.tasks import ending, log_facts, wrong_values
 from pymw.tasks.ending import Ending
+from pymw.tasks.reasons import Cause, Reason
 
 _LONGEST_INLINE = 500  # characters of a block
 _MOST_KNOWN = 10_000  # blocks that are kept in memory
@@ -147,17 +148,21 @@ class Inputs:
         end.facts[log_facts.INPUTS] = self._fact(folder, variables, blocks)
         for entry in _entries_of(input_list.FILE, blocks if self._passed.has_any else ()):
             if not self._passed.note_reader(record, entry):
-                self._warn_of_round(task, end, _shown(entry.name, folder))
+                self._note_other_round(task, end, _shown(entry.name, folder))
         for entry in _entries_of(input_list.WROTE, blocks):
             self._passed.note_writer(record, entry, entry.name, is_saved=False)
 
-    def _warn_of_round(self, task: Task, end: Ending, name: str) -> None:
+    def _note_other_round(self, task: Task, end: Ending, name: str) -> None:
+        """Mark a value as wrong, so that the next start computes it again."""
         message = (
             f"{task.work.name} has read {name} as a later call has left it, because the run has returned the "
             "saved value of the call that writes it first. Start the program again, which computes both"
         )
-        with doubts.Collecting(end.doubts):
-            self._doubts.warn(terminal.visible(message), topic=(task.work.name, "round"))
+        wrong_values.note(end, [*wrong_values.reasons_of(end), Reason(Cause.EARLIER_CHANGE, message)], None)
+        end.facts.pop(log_facts.WRONG_CALLS, None)
+        if task.options.doubts == wrong_values.WARN:
+            with doubts.Collecting(end.doubts):
+                self._doubts.warn(terminal.visible(message), topic=(task.work.name, "round"))
 
     def _counts(self, block: str, record: TaskRecord) -> bool:
         """Return False for what the call's process has kept in a place that the call cannot reach."""
@@ -208,13 +213,13 @@ class Inputs:
             if change is not None:
                 self._may_have_unused |= any(not line.startswith("[") for line in saved.lines)
                 return change
-        return self._overwritten(record, saved)
+        return self._overwritten(record, saved, end.finished or 0.0)
 
-    def _overwritten(self, record: TaskRecord, saved: _Saved) -> ChangedInput | None:
+    def _overwritten(self, record: TaskRecord, saved: _Saved, finished: float) -> ChangedInput | None:
         """Return a file that a saved call must write again for the next step of its pipeline."""
         outputs = list(_entries_of(input_list.WROTE, map(self._block_of, saved.lines)))
         here = record.surroundings.folder
-        for entry in outputs if outputs and self._passed.is_outdated(record) else ():
+        for entry in outputs if outputs and self._passed.is_outdated(record, finished) else ():
             names = entry.names_after_move(saved.folder, here)[:1]
             if self._disk.verdict(entry, names) is Verdict.CHANGED:
                 return ChangedInput("file", _shown(names[0], here))

@@ -9,11 +9,13 @@ round's mesh, and computing it again would give a wrong value. While the run ret
 file*, which several calls of one program have written, counts as what the last submitted one has left.
 
 If a reader needs a file that another call has overwritten, as after an edit was undone, the writer's value is
-*outdated*: that call is computed again.
+*outdated*: that call is computed again. If a reader has found another round's scratch file, that holds for
+all saved calls of the writing function.
 """
 
 from __future__ import annotations
 
+import time
 from typing import NamedTuple
 
 from pymw_worker.reads import states
@@ -62,7 +64,7 @@ class PassedFiles:
         elif not is_saved and (writer := self._read(row)) not in ("", _SCRATCH, str(record.number)):
             self._write(f"outdated {writer}", "yes")
             self._write(row, str(record.number))
-        if not is_saved and self.is_outdated(record):
+        if not is_saved and self._read(f"outdated {record.number}"):
             self._write(f"outdated {record.number}", "")
         if len(self._last) >= _MOST_FILES:
             self._last = {}
@@ -80,12 +82,13 @@ class PassedFiles:
         is_untouched = writing.stamp is not None and states.is_same_stamp(writing.stamp, entry.detail)
         if writer != _SCRATCH or not is_untouched or writing.has_left(entry) or not writing.entry.state:
             return True
-        self._write(f"outdated {writing.task}", "yes")
+        self._write(f"outdated function {writing.function}", str(time.time()))
         return False
 
-    def is_outdated(self, record: TaskRecord) -> bool:
+    def is_outdated(self, record: TaskRecord, finished: float) -> bool:
         """Return whether a saved call must be computed again if its files are not as it has left them."""
-        return bool(self._read(f"outdated {record.number}"))
+        outdated_before = float(self._read(f"outdated function {record.function}") or 0)
+        return finished < outdated_before or bool(self._read(f"outdated {record.number}"))
 
     def has_had(self, record: TaskRecord, entry: Entry, path: str, finished: float) -> bool:
         """Return whether a saved call has read what this program's calls would have left in a file."""

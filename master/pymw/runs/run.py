@@ -70,6 +70,7 @@ from pymw.tasks.declarations import Interfaces
 from pymw.tasks.dependence import Dependence
 from pymw.tasks.ending import Ending
 from pymw.tasks.options import Options
+from pymw.tasks.reasons import Cause
 
 log = logging.getLogger("pymw")
 
@@ -716,7 +717,7 @@ class RunDispatcher(Dispatcher):
             if has_value:
                 self._note_changed_input(task, end)
             self._saved_doubts.save(task, end)
-        settled = [_keepable(ended) for ended in settled]
+        settled = [_keepable(_with_late_doubt(ended)) for ended in settled]
         if not self._recorder.end([(ended[0].record, ended) for ended in settled]):
             assert self._recorder.error is not None
             self.settle([_failed(task, self._recorder.error) for task, *_ in settled])
@@ -772,6 +773,15 @@ def _has_failed_here(settled: Settled) -> bool:
 def _failed(task: Task, reason: RunError) -> Settled:
     error = RunError(str(reason))
     return (task, None, error, Ending(ending.REFUSED, error=error, finished=time.time()))
+
+
+def _with_late_doubt(settled: Settled) -> Settled:
+    """Return an ended task with DoubtError, if `Inputs.save` has found its value to be wrong."""
+    task, value, error, end = settled
+    if error is not None or log_facts.WRONG not in end.facts or task.options.doubts == wrong_values.WARN:
+        return settled
+    reasons = [reason for reason in wrong_values.reasons_of(end) if reason.cause is Cause.EARLIER_CHANGE]
+    return (task, value, wrong_values.error_for(reasons, value), end) if reasons else settled
 
 
 def _keepable(settled: Settled) -> Settled:

@@ -200,10 +200,15 @@ def test_rounds_that_share_a_file_resume_and_never_keep_another_rounds_value(tmp
     assert run_script(tmp_path, PIPELINE, "3") == (first, "")
 
     append(tmp_path / "rate.txt", "!")
-    assert "solve has read mesh.dat as a later call has left it" in run_script(tmp_path, PIPELINE, "3")[1]
+    stopped = warm_python.run(
+        [sys.executable, "script.py", "3"], cwd=tmp_path, capture_output=True, text=True, timeout=300
+    )
+    assert "DoubtError: solve has read mesh.dat as a later call has left it" in stopped.stderr
+    assert stopped.stdout == ""
     mended, stderr = run_script(tmp_path, PIPELINE, "3")
     assert [value for _, value, _ in mended] == ["mesh 0!", "mesh 1!", "mesh 2!"]
     assert "later call" not in stderr
+    assert run_script(tmp_path, PIPELINE, "3") == (mended, "")
 
 
 def test_an_edited_file_counts_for_the_next_step_and_not_for_its_writer(tmp_path):

@@ -2,14 +2,14 @@
 
 import os
 import pickle
-from contextlib import suppress
+from contextlib import closing, suppress
 from pathlib import Path
 
 import pymw
 import pytest
 from pymw.cli.main import main
 from pymw.dispatching.dispatcher import Dispatcher
-from pymw.runs import at_project
+from pymw.runs import at_project, store
 from pymw_worker.formats import container, log
 
 from tests.support.waiting import wait_for
@@ -54,7 +54,7 @@ def leave(project, run, function=same, calls=1, **options):
 def collected(project, new_client, tmp_path):
     """Returns a run that has collected a volunteer's answer to same(0)."""
 
-    def collect(status="value", facts=None, **members):
+    def collect(status="value", facts=None, stderr=b"", **members):
         leave(project, tmp_path / "sweep")
         client = new_client()
         client.ask(1)
@@ -63,7 +63,7 @@ def collected(project, new_client, tmp_path):
         client.finish(
             name,
             container.pack("result", {"status": status}, pickles),
-            container.pack(log.KIND, facts or {}, SILENT),
+            container.pack(log.KIND, facts or {}, SILENT | {"stderr": stderr}),
         )
         client.ask(0)
         assert main(["collect", str(tmp_path / "sweep")]) == 0
@@ -98,6 +98,14 @@ def test_a_collected_value_is_never_read_as_trusted(collected, tmp_path):
     with pymw.Master(1, run=run) as master:
         assert type(master.submit(same, 0).exception(SECONDS)) is pymw.UntrustedResult
     assert not (tmp_path / "made").exists()
+
+
+def test_a_run_does_not_collect_what_a_volunteer_claims_to_have_read(collected):
+    run = collected(value=7, stderr=b"pymw: inputs: =a claimed\npymw: inputs: * a\n")
+    with closing(store.open_to_read(run)) as connection:
+        (saved,) = connection.execute("SELECT log FROM endings").fetchone()
+    assert "collected" in saved
+    assert "claimed" not in saved
 
 
 def test_own_cores_compute_a_call_again_whose_file_was_left_on_the_volunteer_s_computer(collected):

@@ -16,8 +16,9 @@ import pytest
 from pymw.files.returning import file_report
 from pymw.runs.again import Again
 from pymw.runs.table import Table
-from pymw.tasks import findings
+from pymw.tasks import findings, shared_texts
 from pymw_worker.files import lookup_purpose
+from pymw_worker.formats import input_list
 from pymw_worker.task_api import call_findings
 from pymw_worker.task_process import call_checks
 
@@ -200,6 +201,22 @@ def test_each_call_gets_its_own_findings_whenever_it_arrives(seed):
             for earlier in {position, chance.randint(0, position)}:
                 assert set(of_job.ranges.of_call(earlier).splitlines(True)) == found[earlier]
     assert of_job.take() == ""
+
+
+def test_findings_for_all_calls_of_a_job_are_not_copied_without_end(monkeypatch):
+    monkeypatch.setattr(shared_texts, "ROOM", 10_000)
+    lines = [f"pymw: in calls 0-: pymw: file: sought 0 {letter * 500}\n" for letter in "ab"]
+    lines += [f"pymw: inputs: ={letter} {letter * 500}\n" for letter in "ab"] + ["pymw: inputs: * a b\n"]
+    for position in range(100):
+        lines.append(f"pymw: in calls {position}-{position}: pymw: file: sought 0 own{position}\n")
+        lines += [f"pymw: inputs: ={position} own{position}\n", f"pymw: inputs: {position} {position}\n"]
+    of_job = findings.Findings(lines)
+    for of_call in (of_job.ranges.of_call, of_job.reads.of_call):
+        assert of_call(100) is of_call(101)
+        texts = list(map(of_call, range(100)))
+        assert len(set(map(id, texts))) < 12
+    assert "own99\n" in of_job.ranges.of_call(99)
+    assert of_job.reads.of_call(99) == input_list.INCOMPLETE
 
 
 @pytest.mark.parametrize(

@@ -39,7 +39,7 @@ class AttemptFindings:
         self._task = task
         self._findings = findings
         self._report = report
-        self._own = "".join(findings.ranges.lines) if end.own_findings is None else end.own_findings
+        self._own = findings.ranges.of_all_calls() if end.own_findings is None else end.own_findings
         calls = task.chunk.calls if task.chunk and self._own and end.own_findings is None else 0
         self._of_calls = [findings.ranges.of_call(position) for position in range(calls)]
         self._needed_by_job = differences.needed(task, report) if report else []

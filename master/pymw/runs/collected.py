@@ -26,7 +26,7 @@ FOLDER = "collected"
 # The facts that a program decides itself.
 _PRELIMINARY = (
     log_facts.COLLECTED,
-    log_facts.FINDINGS,
+    log_facts.POSITION,
     log_facts.DOUBTS,
     log_facts.OUTPUT_FILES,
     log_facts.OUTPUT_FOLDER,
@@ -79,7 +79,8 @@ class Collected:
             lines = json.loads(findings)
             self._shared[job] = Findings(lines) if lines else None, []
         end.findings, end.doubts = self._shared[job]
-        end.own_findings = end.facts.get(log_facts.FINDINGS)
+        if end.findings is not None and log_facts.POSITION in end.facts:
+            end.own_findings = end.findings.ranges.of_call(int(end.facts[log_facts.POSITION]))
         if not has_worker and _concerns_worker(end):
             return None
         files = place_of(self._store.folder, job) / "files"

@@ -25,7 +25,7 @@ from pymw.interfaces.boinc import backends, left_results
 from pymw.interfaces.boinc.jobs import result_limit
 from pymw.interfaces.boinc.left_results import WantedJob
 from pymw.results.worker_files import Outputs
-from pymw.runs import collected, record, store
+from pymw.runs import collected, inputs, record, store
 from pymw.runs.run_folder import error_context
 from pymw.runs.store import Change, Changes, Store
 from pymw.tasks import call_handles, ending, log_facts
@@ -109,8 +109,10 @@ def _save(kept: Store, name: str, job: _LeftJob, ends: dict[int | None, Ending],
         if position is None:
             _keep_files(end, kept.folder, name)
         end.facts = {**end.facts, log_facts.COLLECTED: name, **_doubts(job.function, end)}
-        if end.own_findings is not None and end.findings and end.findings.ranges.lines:
-            end.facts[log_facts.FINDINGS] = end.own_findings
+        if position is not None:
+            end.facts[log_facts.POSITION] = str(position)
+        if log_facts.READS in end.facts and not inputs.was_on_shared_disk(kept, job.tasks[position]):
+            del end.facts[log_facts.READS]  # it has had only what was sent
         times_row, ending_row = _rows(job.tasks[position], end)
         changes[Change.END].append(times_row)
         changes[Change.ENDING].append(ending_row)

@@ -297,6 +297,11 @@ class Inputs:
             )
 
 
+def was_on_shared_disk(kept: Store, number: int) -> bool:
+    """Return whether `Inputs.note_hand_over` has noted the task of this number. Raises RunError."""
+    return bool(kept.input_text(f"task {number}"))
+
+
 def _saved_in(end: Ending) -> _Saved | None:
     fact = end.facts.get(log_facts.INPUTS)
     return None if fact is None else _parsed(fact)  # it has read nothing, or an earlier release has saved it

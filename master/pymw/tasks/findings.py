@@ -72,6 +72,7 @@ class Findings:
         self.of_files: list[Reason] = []
         self.incidental: frozenset[str] = frozenset()
         self.reads = JobReads()
+        self._proven_in: dict[str, list[tuple[str, str]]] = {}  # many calls have the same long text
         self._untaken = deque[str]()
         self.add(lines)
 
@@ -93,8 +94,10 @@ class Findings:
 
     def proven_for(self, own_findings: str | None) -> list[tuple[str, str]]:
         """Return `proven` with those of one attempt, given that attribute of its Ending."""
-        own = "".join(self.ranges.lines) if own_findings is None else own_findings
-        return list(dict.fromkeys([*self.proven, *proven_in(own)]))
+        own = self.ranges.of_all_calls() if own_findings is None else own_findings
+        if own not in self._proven_in:
+            self._proven_in[own] = proven_in(own)
+        return list(dict.fromkeys([*self.proven, *self._proven_in[own]]))
 
     def take(self) -> str:
         """Return the lines that no call has taken yet."""

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from pymw_worker.formats import input_list
 
+from pymw.tasks.shared_texts import SharedTexts
+
 _MOST_BLOCKS = 10_000  # of one call
 
 
@@ -13,6 +15,7 @@ class JobReads:
     def __init__(self) -> None:
         self._blocks: dict[str, str] = {}  # by their names
         self._names: dict[str, list[str]] = {}  # by the positions of the calls
+        self._texts = SharedTexts("\n")
 
     def take(self, line: str) -> bool:
         """Add a finding; return False if it is about something else."""
@@ -34,4 +37,5 @@ class JobReads:
         if position is not None and sum(map(len, of_heads)) > _MOST_BLOCKS:
             return str(input_list.INCOMPLETE)
         names = dict.fromkeys(name for each in of_heads for name in each)
-        return "\n".join(self._blocks.get(name, input_list.INCOMPLETE) for name in names)
+        text = self._texts.of(tuple(self._blocks.get(name, input_list.INCOMPLETE) for name in names))
+        return str(input_list.INCOMPLETE) if text is None else text

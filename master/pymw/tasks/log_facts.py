@@ -17,7 +17,7 @@ MODULES = "modules"  # that the task may have imported by name, with their check
 DOUBTS = "doubts"  # has a line for each
 WRONG = "wrong"  # has a line for each proven doubt: its cause, and its message (wrong_values.py)
 WRONG_CALLS = "wrong-calls"  # the positions of the calls of a chunk that these concern, unless all
-FINDINGS = "findings"  # Ending.own_findings of a collected result
+POSITION = "call-position"  # of a collected result in its job, from which it gets its findings
 DRAWS = "draws"  # the variables through which it was the first to draw from a generator
 OUTPUT_FILES = "output-files"
 OUTPUT_FOLDER = "output-folder"
@@ -29,7 +29,7 @@ ADOPTED = "adopted"  # for a copy that `pymw adopt` has allowed: see `adopted_fr
 
 _OF_PROJECT = {HOST, PLATFORM, JOIN_SCRIPT, PROCESSORS, FPOPS, QUORUM}
 _OF_RUN = {MODULES, DOUBTS, WRONG, DRAWS, OUTPUT_FILES, OUTPUT_FOLDER, CHANGED_INPUT, COLLECTED, ADOPTED}
-_RESERVED = _OF_PROJECT | _OF_RUN | {WRONG_CALLS, FINDINGS, READS, INPUTS}
+_RESERVED = _OF_PROJECT | _OF_RUN | {WRONG_CALLS, POSITION, READS, INPUTS}
 
 
 def of_computer(host: int | str, platform: str, is_scripts: bool) -> dict[str, str]:

@@ -37,3 +37,15 @@ def test_inputs_databases_and_temporary_files_count_too(tmp_path, monkeypatch, k
         os.link("A.db", "a.db")
     with pytest.raises(RuntimeError, match=r"A\.db and a\.db differ only by case"):
         spellings.check(function, ("a.db", *mode), {})
+
+
+def test_a_folder_is_not_listed_again_for_each_input_that_a_task_writes(tmp_path, monkeypatch):
+    names, listed = [f"{number}.txt" for number in range(5)], []
+    for name in names:
+        (tmp_path / name).touch()
+    spellings = Spellings(str(tmp_path))
+    with monkeypatch.context() as patch:
+        patch.setattr(os, "listdir", lambda folder: listed.append(folder) or names)
+        for name in names:
+            spellings.check("open", (tmp_path / name, "a"), {})
+    assert len(listed) == 1

@@ -15,6 +15,7 @@ class Spellings(object):
         self._prefix = comparable(folder).lower() + "/"
         self._temporary = (comparable(os.environ.get("TMPDIR")) or self._prefix).lower().rstrip("/") + "/"
         self._names = {}  # by the whole path in lower case
+        self._listed = {}  # the names in the last listing of each folder
 
     def check(self, function, args, kwargs):
         """Look at a call of one of Python's functions for files, before it is made. Raises RuntimeError."""
@@ -41,7 +42,7 @@ class Spellings(object):
             raise RuntimeError("Windows drops the dot or space at the end of %r: choose another name" % asked)
         earlier = self._names.get(path.lower())
         if earlier is None and looks_at_disk and path.lower().startswith(self._prefix):
-            earlier = _other_spelling(parent, name)  # an input, or a file that compiled code has written
+            earlier = self._other_spelling(parent, name)  # an input, or a file of compiled code
         if earlier not in (None, name) and _are_one(path, parent + "/" + earlier):
             raise RuntimeError(
                 "%s and %s differ only by case, so this computer would merge them: give them other names"
@@ -49,15 +50,17 @@ class Spellings(object):
             )
         self._names[path.lower()] = name
 
-
-def _other_spelling(folder, name):
-    """Return the name that an existing file has on the disk, if that differs by case; otherwise None."""
-    try:
-        original(os.stat)(folder + "/" + name)  # most files are new, and a folder may have many
-        names = original(os.listdir)(folder)
-    except OSError:
-        return None
-    return ([each for each in names if each.lower() == name.lower() and each != name] + [None])[0]
+    def _other_spelling(self, folder, name):
+        """Return the name that an existing file has on the disk, if that differs by case; otherwise None."""
+        if name in self._listed.get(folder, ()):  # a task may write to thousands of its inputs
+            return None
+        try:
+            original(os.stat)(folder + "/" + name)  # most files are new, and a folder may have many
+            names = original(os.listdir)(folder)
+        except OSError:
+            return None
+        self._listed[folder] = set(names)
+        return ([each for each in names if each.lower() == name.lower() and each != name] + [None])[0]
 
 
 def _whole(path):

@@ -192,6 +192,7 @@ def test_a_line_of_pymwignore_that_would_miss_its_file_stops_the_program(line, t
 
 
 USUAL_LINES = "  # mine\nmy data.csv\n$RECYCLE.BIN/\n~$*\n*.py[cod]\n.env\n/build/lib/\n\\#*\\#\nit's.txt\n\n"
+USUAL_LINES += ".~lock.*#\n.#*\n*.py,cover\n*,v\n"
 
 
 @pytest.mark.parametrize("line", ["/data/patients.csv ", "{name}/data/patients.csv", "data/patients"])

@@ -19,13 +19,14 @@ _ONE_PER_LINE = "write one pattern on each line, and ? for a comma or a space in
 # What git would take for a part of a name, and the cure.
 _MISTAKES = {
     r"\A\s|[^\S ] *\Z|\\ +\Z|[\t\ufeff\u200b\u202a]": "remove its invisible characters and its indentation",
-    r"(?<!\\)#|\s//": r"put a comment on its own line, and write \# for a # in a name",
+    r"(?<!\\)#.*\w|\s#|\s//": r"put a comment on its own line, and write \# for a # in a name",
     r"\\(?=[\w.]|\*\.|\*\*|\*? *\Z)": "separate directories with /, not with a backslash",
     r"\A([-*\u2022]\s|:)": "remove the bullet",
     "[\"'`\u2018\u201c].+[\"'`\u2019\u201d]": "remove the quotes, and write ? for one in a name",
     r"\{.*,.*\}": _ONE_PER_LINE,
     r"(\A|/)\.\.?(/| *\Z)|//|\A(~|[A-Za-z]:|\$\w+|\$\{\w+\}|%\w+%)/": _RELATIVE,
 }
+_ENDS_WITH_COMMA_SUFFIX = re.compile(r"\*[.\w]*,(cover|v)")  # the files of coverage.py and of RCS
 _WHOLE_NAME = re.compile(r".*(\.\w+|/|\*)")  # unlike the first word of "my data.csv"
 
 
@@ -49,7 +50,7 @@ def patterns_of(line: str, folder: Path) -> list[str]:
 
 def _is_list(line: str, folder: Path) -> bool:
     if "," in line or ";" in line:
-        return True
+        return not _ENDS_WITH_COMMA_SUFFIX.fullmatch(line)
     name = line.split(maxsplit=1)[0].strip(":")
     return name != line and bool(_WHOLE_NAME.fullmatch(name) or _exists(folder, name))
 

@@ -19,7 +19,7 @@ from pymw.files import parcels
 from pymw.programs import joblib_batches
 from pymw.programs.changes import traits
 from pymw.programs.changes.traits import Wrapped
-from pymw.runs import saved_calls, unkeyed
+from pymw.runs import call_shapes, unkeyed
 
 FILES_KEYWORD = "pymw_files"  # added by pymw.command
 
@@ -67,7 +67,7 @@ class SavedArguments:
         self._has_variables = False
         self._last: tuple[bytes, Any] = b"", None  # the calls of a chunk may share a large argument
         self._args, self._kwargs = self._load(parcels.plain(data))
-        self.is_chunk = makes_calls is not False and saved_calls.looks_like_chunk(self._args, self._kwargs)
+        self.is_chunk = makes_calls is not False and call_shapes.looks_like_chunk(self._args, self._kwargs)
         self.is_batch = len(self._args) == 1 and joblib_batches.is_batch(self._args[0])
 
     def _load(self, data: bytes) -> Any:
@@ -97,7 +97,7 @@ class SavedArguments:
         return [next(others) if place is Ellipsis else place for place in places], {}
 
     def _call(self, args: Sequence[Any], kwargs: dict[str, Any], function: Any = None) -> Call:
-        if function is None and (of_joblib := saved_calls.call_of_joblib(args)):
+        if function is None and (of_joblib := call_shapes.call_of_joblib(args)):
             function, args, kwargs = of_joblib
         has_markers = self._has_variables and unkeyed.has_markers((args, kwargs, function))
         return Call(args, kwargs, None if function is None else of_joblib_function(function), has_markers)

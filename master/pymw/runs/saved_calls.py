@@ -15,6 +15,7 @@ from typing import Any
 from pymw.programs.bundles import several_calls
 from pymw.results.untrusted.stand_ins import NamedThing, StandIn
 from pymw.runs import descriptions, json_values
+from pymw.runs.call_shapes import call_of_joblib, looks_like_chunk
 from pymw.runs.descriptions import Description, Descriptions
 
 _Arguments = tuple[Any, dict[str, Any]]
@@ -106,29 +107,6 @@ class TaskCalls:
         for position, (kind, message, _) in failures.items():
             call = self.calls[position]
             call.state, call.error = "failed", (_text(kind), _text(message))
-
-
-def looks_like_chunk(args: Any, kwargs: dict[str, Any]) -> bool:
-    """Return whether these are arguments of pymw_worker.wrappers.calls.Calls, as a map gives them."""
-    match args:
-        case (list(items), None, bool()) if items and not kwargs:
-            return all(map(_is_item, items))
-    return False
-
-
-def call_of_joblib(args: Any) -> tuple[Any, Any, dict[str, Any]] | None:
-    """Return function, args and kwargs, if these are arguments of executor/joblib_batch.py's `one_call`."""
-    match args:
-        case (("BatchedCalls", bytes(), int(count), tuple(keywords)), function, *values):
-            return function, values[:count], dict(zip(keywords, values[count:], strict=False))
-    return None
-
-
-def _is_item(item: Any) -> bool:
-    match item:
-        case tuple() | bytes() | [tuple(), bytes()]:
-            return True
-    return False
 
 
 def _loaded(data: bytes) -> _Arguments:

@@ -280,6 +280,18 @@ def test_importing_pymw_does_not_import_sqlite() -> None:
     assert done.stdout == "False\n"
 
 
+def test_a_run_on_own_cores_does_not_import_numpy(tmp_path: Path) -> None:
+    """That would take as long as two thousand short calls."""
+    code = (
+        "import sys, pymw\n"
+        "with pymw.Master(run='study', max_workers=1) as master:\n"
+        "    print(master.submit(lambda: 7).result(), 'numpy' in sys.modules)"
+    )
+    command = [sys.executable, "-c", code]
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=True)
+    assert done.stdout == "7 False\n"
+
+
 WARNING = """
 import os, sys, warnings
 import pymw

@@ -554,8 +554,12 @@ class Store:
         return bool(self._rows("SELECT 1 FROM endings WHERE INSTR(log, ?) LIMIT 1", path))
 
     def _rows(self, query: str, *values: object) -> list[Any]:
-        with error_context(self.folder, "read"), self._reading:
-            return self._reader.execute(query, values).fetchall()
+        try:
+            with self._reading:
+                return self._reader.execute(query, values).fetchall()
+        except (sqlite3.Error, OSError):
+            with error_context(self.folder, "read"):  # only now: entering it costs as much as a query
+                raise
 
     def close(self) -> None:
         """Let other programs use the run. May be called twice."""

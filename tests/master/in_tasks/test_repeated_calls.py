@@ -1,13 +1,16 @@
 """Short calls share a comparison of large variables, and are repeated if it finds a change."""
 
 import json
+import pickle
 import shutil
 import sys
+import threading
+import time
 import types
 from pathlib import Path
 
 import pytest
-from pymw_worker.task_process import compiled_code
+from pymw_worker.task_process import announcements, compiled_code
 from pymw_worker.task_process.elements import Elements
 
 from tests.master.programs import write
@@ -183,6 +186,24 @@ def call(n):
     return size
 """
     assert calls_of(tmp_path, text + IN_POOL)[::2] == (RIGHT, "50000\n")
+
+
+def test_a_substitute_becomes_a_method_only_if_its_original_does():
+    announced = []
+    substitutes = announcements.Announcements(lambda acts: announced.append(threading.get_ident()))
+    substitutes.find()
+    substitutes.install()
+    try:
+
+        class Clock:
+            sleep = time.sleep
+
+        Clock().sleep(0)
+        assert not threading.Event().wait(0)
+        assert pickle.loads(pickle.dumps(time.sleep)) is time.sleep
+    finally:
+        substitutes.remove()
+    assert announced.count(threading.get_ident()) == 2
 
 
 # `sys.libc` stands for a known library's compiled code.

@@ -49,7 +49,8 @@ class Announcements(object):
                 self._announce(acts)
             return original(*args, **kwargs)
 
-        return functools.update_wrapper(substitute, original)
+        is_method = isinstance(original, type(substitute))
+        return functools.update_wrapper(is_method and substitute or _Builtin(substitute), original)
 
     def can_be_bypassed(self, namespaces):
         """Return whether one of these dictionaries has an original, as after `from os import write`."""
@@ -67,6 +68,19 @@ class Announcements(object):
         for owner, name, original, substitute in self._places:
             if vars(owner).get(name) is substitute:
                 setattr(owner, name, original)
+
+
+class _Builtin(object):
+    """Calls a function. Like a built-in one, it is pickled by name, and becomes no method in a class."""
+
+    def __init__(self, function):
+        self._function = function
+
+    def __call__(self, *args, **kwargs):
+        return self._function(*args, **kwargs)
+
+    def __reduce__(self):
+        return self.__name__
 
 
 def _functions_in(table):

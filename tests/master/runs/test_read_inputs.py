@@ -1,7 +1,9 @@
 """A run computes exactly those calls again whose files, listings or variables have changed."""
 
+import glob
 import json
 import os
+import pickle
 import random
 import shutil
 import sqlite3
@@ -13,6 +15,8 @@ from pathlib import Path
 
 import pymw
 import pytest
+from pymw.programs.changes import fingerprint
+from pymw.programs.pickles import pickling
 from pymw.runs.input_files import Entry
 from pymw.tasks.findings import Findings
 from pymw_worker.errors import FormatError
@@ -307,6 +311,22 @@ def test_above_a_gigabyte_the_stamp_decides(tmp_path, monkeypatch):
     assert computed_at() == first
     os.utime("large.bin", (1, 1))
     assert computed_at() != first
+
+
+def test_functions_that_are_watched_in_the_program_keep_their_keys_and_still_travel(tmp_path, monkeypatch):
+    def functions():
+        return [open, os.listdir, os.stat, glob.iglob, sqlite3.connect, Path.glob]
+
+    monkeypatch.chdir(tmp_path)
+    originals = functions()
+    key = fingerprint.of_value(originals)
+    with pymw.Master(ThreadPoolExecutor(1), run="watched") as master:
+        master.submit(abs, 1).result()
+        watchers = functions()
+        assert not set(map(id, watchers)) & set(map(id, originals))
+        assert fingerprint.of_value(originals) == fingerprint.of_value(watchers) == key
+        data, _ = pickling.dumps(originals + watchers)
+    assert list(map(id, pickle.loads(data))) == list(map(id, originals * 2))
 
 
 def test_a_program_without_a_run_watches_nothing(tmp_path):

@@ -38,7 +38,7 @@ from pymw.programs.graph.snapshot import Snapshot
 from pymw.programs.own_modules import imported
 from pymw.programs.own_modules.by_value import is_by_value
 from pymw.programs.own_modules.module_origin import is_own, top_of
-from pymw.programs.pickles import cloudpickle_layout, library_members
+from pymw.programs.pickles import cloudpickle_layout, library_members, replaced_functions
 from pymw.programs.pickles.pickling import ProgramPickler
 from pymw.programs.settings import handles
 from pymw.system.thread_warnings import warn
@@ -142,6 +142,7 @@ class KeyPickler(ProgramPickler):
         self._set_numbers = _ById()
         self._digests = _ById()  # of long strings and large tuples
         self._expansions = _ById()
+        self._usual_names: list[str] = []  # to write instead of the next strings, the last one first
 
     def persistent_id(self, obj: Any) -> Any:
         """Return the token of an object; None to pickle it as usual."""
@@ -149,6 +150,8 @@ class KeyPickler(ProgramPickler):
         if kind not in _TYPES_WITH_TOKENS:
             return None
         if kind is str:
+            if self._usual_names:
+                obj = self._usual_names.pop()
             if len(obj) <= _MAX_LITERAL:
                 return b"s" + obj.encode("utf-8", "surrogatepass")
             return self._long_token(obj)
@@ -217,6 +220,10 @@ class KeyPickler(ProgramPickler):
         return hashes.put(element, Hashing(self._hashing.make_pickler, element_hashes=hashes).hash(element))
 
     def reducer_override(self, obj: Any) -> Any:
+        original = replaced_functions.original_of(obj)
+        if original and (name := replaced_functions.present_name(obj)):
+            self._usual_names = [original.__qualname__, original.__module__]  # pickle writes these two next
+            return name
         if isinstance(obj, getattr(sys.modules.get("scipy.spatial._ckdtree"), "cKDTree", ())):
             return _reduce_tree(obj)
         reduction = super().reducer_override(obj)

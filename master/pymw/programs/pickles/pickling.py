@@ -47,6 +47,7 @@ from pymw.programs.pickles import (
     own_annotations,
     precise_numbers,
     rebuilding,
+    replaced_functions,
     synchronizers,
     tensor_views,
     tensors,
@@ -106,6 +107,8 @@ class ProgramPickler(cloudpickle.Pickler):  # type: ignore[misc]
 
     def reducer_override(self, obj: Any) -> Any:
         """Return how to pickle an object, as in pickle.Pickler."""
+        if original := replaced_functions.original_of(obj):
+            return replaced_functions.reduction(original)
         kind = type(obj)
         if kind is FunctionType or issubclass(kind, type):
             return self.reduce_function_or_class(obj)

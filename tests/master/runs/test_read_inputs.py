@@ -329,6 +329,17 @@ def test_functions_that_are_watched_in_the_program_keep_their_keys_and_still_tra
     assert list(map(id, pickle.loads(data))) == list(map(id, originals * 2))
 
 
+def test_a_run_works_beside_own_modules_with_the_names_of_standard_ones(tmp_path):
+    source = """
+import email, resource, pymw
+with pymw.Master("multicore", max_workers=1, run="names") as master:
+    print(master.submit(lambda: email.SIZE + getattr(resource, "SIZE", 2)).result())  # it may be built in
+"""
+    for name, text in {"script.py": source, "email.py": "SIZE = 1", "resource.py": "SIZE = 2"}.items():
+        (tmp_path / name).write_text(text)
+    assert subprocess.check_output([sys.executable, "script.py"], cwd=tmp_path, text=True) == "3\n"
+
+
 def test_a_program_without_a_run_watches_nothing(tmp_path):
     source = """
 import json, os, sys, pymw

@@ -15,9 +15,9 @@ from pymw_worker.reads import states
 from pymw_worker.system import write_count
 
 try:
-    import resource
-except ImportError:  # Windows
-    resource = None
+    from resource import RUSAGE_CHILDREN, getrusage
+except ImportError:  # Windows; or the program has its own module `resource`
+    getrusage = None
 
 # How certain it is that a call has read a file.
 TESTED = 0  # it has not
@@ -34,9 +34,9 @@ _DIGIT = re.compile("[0-9]")
 
 def _work_of_children():
     """Return a value that differs after a child process has ended."""
-    if resource is None:
+    if getrusage is None:
         return object() if "subprocess" in sys.modules else None
-    return resource.getrusage(resource.RUSAGE_CHILDREN).ru_minflt
+    return getrusage(RUSAGE_CHILDREN).ru_minflt
 
 
 def start():

@@ -51,6 +51,8 @@ class PassedFiles:
         self._recorder = recorder
         self._last: dict[str, _Writing] = {}
         self._texts: dict[str, str] = {}  # of the rows that this program has written, perhaps not yet to disk
+        # Most runs have no rows, and would pay two queries for each file that a call writes.
+        self._has_other_rows = kept.has_input_texts("writer ") or kept.has_input_texts("outdated ")
 
     @property
     def has_any(self) -> bool:
@@ -101,12 +103,14 @@ class PassedFiles:
         return self._read(_row_of(path, record)) == _SCRATCH
 
     def _read(self, row: str) -> str:
-        text = self._texts.get(row)
-        return self._store.input_text(row) if text is None else text
+        if (text := self._texts.get(row)) is not None:
+            return text
+        return self._store.input_text(row) if self._has_other_rows else ""
 
     def _write(self, row: str, text: str) -> None:
         if self._texts.get(row) != text:
             if len(self._texts) >= _MOST_FILES:
+                self._has_other_rows = True
                 self._texts = {}
             self._texts[row] = text
             self._recorder.write((Change.INPUT, (row, text)))

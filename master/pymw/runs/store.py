@@ -347,6 +347,10 @@ class Store:
         rows = self._rows("SELECT text FROM inputs WHERE name = ?", name)
         return str(rows[0][0]) if rows else ""
 
+    def has_input_texts(self, prefix: str) -> bool:
+        """Return whether a name in that table begins with a prefix without wildcards. Raises RunError."""
+        return bool(self._rows("SELECT 1 FROM inputs WHERE name GLOB ? LIMIT 1", f"{prefix}*"))
+
     def keep_blocks(self, names: Container[str]) -> None:
         """Remove all other blocks from the table `inputs`. Raises RunError."""
         blocks = self._rows("SELECT name FROM inputs WHERE name LIKE 'block %'")

@@ -10,6 +10,7 @@ import types
 from pathlib import Path
 
 import pytest
+from pymw.interfaces.pool import returned
 from pymw_worker.task_process import announcements, compiled_code
 from pymw_worker.task_process.elements import Elements
 
@@ -204,6 +205,19 @@ def test_a_substitute_becomes_a_method_only_if_its_original_does():
     finally:
         substitutes.remove()
     assert announced.count(threading.get_ident()) == 2
+
+
+def test_a_value_may_have_a_function_that_a_substitute_has_replaced_or_the_substitute():
+    original = time.sleep
+    substitutes = announcements.Announcements(lambda acts: None)
+    substitutes.find()
+    substitutes.install()
+    try:
+        value = [original, time.sleep]
+        during = returned.dumps(value, False)
+    finally:
+        substitutes.remove()
+    assert pickle.loads(during) == pickle.loads(returned.dumps(value, False)) == [original, original]
 
 
 # `sys.libc` stands for a known library's compiled code.

@@ -327,6 +327,26 @@ def test_functions_that_are_watched_in_the_program_keep_their_keys_and_still_tra
         assert fingerprint.of_value(originals) == fingerprint.of_value(watchers) == key
         data, _ = pickling.dumps(originals + watchers)
     assert list(map(id, pickle.loads(data))) == list(map(id, originals * 2))
+    # A module that was imported meanwhile still has them.
+    assert list(map(id, pickle.loads(pickle.dumps(watchers)))) == list(map(id, originals))
+
+
+def test_a_module_that_keeps_open_from_its_import_may_return_and_pickle_it(tmp_path):
+    module = """
+import pickle
+def choose(_, opener=open):
+    return pickle.loads(pickle.dumps(opener))
+"""
+    source = """
+import pymw, readers
+with pymw.Master("multicore", max_workers=1) as master:
+    print([master.submit(readers.choose, n).result() is open for n in range(3)])
+"""
+    (tmp_path / "readers.py").write_text(module)
+    (tmp_path / "script.py").write_text(source)
+    words = [sys.executable, "script.py"]
+    printed = subprocess.check_output(words, cwd=tmp_path, text=True, stderr=subprocess.STDOUT)
+    assert printed == "[True, True, True]\n"
 
 
 def test_a_run_works_beside_own_modules_with_the_names_of_standard_ones(tmp_path):

@@ -6,6 +6,7 @@ it cannot be removed, and makes id() four times slower, which slows down calls t
 
 import functools
 import io  # novm
+import operator
 import os
 import sys
 import types
@@ -45,7 +46,12 @@ class Watched(object):
         return result
 
     def __reduce__(self):
-        return self.__name__
+        name = self.__qualname__  # novm
+        holder, last_name = _resolve("%s.%s" % (self.__module__, name))
+        if getattr(holder, last_name, None) is self:
+            return name
+        # A module has kept it since its import, as in a default `opener=open`.
+        return operator.getitem, ((self._function,), 0)
 
     def __eq__(self, other):  # shutil and others look for it in os.supports_dir_fd
         return other is self or other is self._function
@@ -91,9 +97,6 @@ class Watched(object):
 class _WatchedMethod(Watched):
     def __get__(self, instance, kind=None):
         return self if instance is None else types.MethodType(self, instance)
-
-    def __reduce__(self):
-        return self.__qualname__  # novm
 
 
 def _resolve(place):

@@ -50,7 +50,7 @@ class Announcements(object):
             return original(*args, **kwargs)
 
         is_method = isinstance(original, type(substitute))
-        return functools.update_wrapper(is_method and substitute or _Builtin(substitute), original)
+        return functools.update_wrapper(is_method and substitute or Builtin(substitute), original)
 
     def can_be_bypassed(self, namespaces):
         """Return whether one of these dictionaries has an original, as after `from os import write`."""
@@ -70,7 +70,7 @@ class Announcements(object):
                 setattr(owner, name, original)
 
 
-class _Builtin(object):
+class Builtin(object):
     """Calls a function. Like a built-in one, it is pickled by name, and becomes no method in a class."""
 
     def __init__(self, function):

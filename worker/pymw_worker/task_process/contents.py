@@ -43,6 +43,7 @@ _OF_LIBRARIES = {
     "numpy": "bool_ int8 int16 int32 int64 uint8 uint16 uint32 uint64 float16 float32 float64 str_",
 }
 _SENT_BY_NAME = (type, types.ModuleType, types.CodeType)
+_WATCHERS = "pymw_worker.task_api.watched_functions"
 _SEQUENCES = (list, set, collections.deque)
 # Python 2.6 has neither.
 _CONTAINERS_WITH_ATTRIBUTES = [getattr(collections, name, None) for name in ("Counter", "OrderedDict")]
@@ -383,7 +384,8 @@ class _Checksum(object):
         # A task that draws from a random generator gets another warning. It must not begin anew in each call.
         is_generator = str(kind.__module__).startswith(("random", "numpy.random"))
         is_shared = str(kind.__module__).startswith("multiprocessing")  # writing to it is meant to last
-        if is_generator or is_shared or issubclass(kind, _SENT_BY_NAME + (types.FunctionType,)):
+        is_watcher = kind.__module__ == _WATCHERS  # its pickle depends on whether it has listeners now
+        if is_generator or is_shared or is_watcher or issubclass(kind, _SENT_BY_NAME + (types.FunctionType,)):
             return by_identity
         if self._is_first:
             self._note_if_forgetful(obj)

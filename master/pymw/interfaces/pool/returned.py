@@ -33,11 +33,12 @@ from pymw_worker.pickling import (
     tensors,
     values,
 )
+from pymw_worker.task_api.watched_functions import Watched
 from pymw_worker.task_process import program_state
 
 from pymw import results
 from pymw.programs.changes.immutable import ATOMS
-from pymw.programs.pickles import library_members, library_objects, tensor_views
+from pymw.programs.pickles import library_members, library_objects, replaced_functions, tensor_views
 
 # By class: how to pickle it, or NotImplemented for a class that any program can import.
 _reduced: weakref.WeakKeyDictionary[type, Any] = weakref.WeakKeyDictionary()
@@ -162,6 +163,9 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
     def _reduce(self, obj: Any) -> Any:
         if type(obj) is _SENTINEL:
             return reducers.reduce_sentinel(obj)
+        original = replaced_functions.original_of(obj)
+        if original and not isinstance(obj, Watched):  # that one has a pickle of its own
+            return replaced_functions.reduction(original)
         if type(obj) in _NAMED and "<locals>" not in obj.__qualname__:
             if obj not in _reduced:
                 _reduced[obj] = _reduce_definition(obj, super().reducer_override(obj))

@@ -1,4 +1,4 @@
-"""Pickles Python's functions for files by their own names, also while a run has replaced them.
+"""Pickles Python's functions by their own names, also while PyMW has replaced them to watch their calls.
 
     def count(path, opener=open): ...
 
@@ -16,6 +16,9 @@ from types import BuiltinFunctionType, FunctionType
 from typing import Any
 
 from pymw_worker.task_api.watched_functions import Watched
+from pymw_worker.task_process.announcements import Builtin
+
+_WATCHERS = (Watched, Builtin)
 
 
 def original_of(obj: Any) -> Any:
@@ -23,8 +26,8 @@ def original_of(obj: Any) -> Any:
     kind = type(obj)
     if kind is FunctionType or kind is BuiltinFunctionType:
         found = _found_by_name(obj)
-        return obj if issubclass(type(found), Watched) and found.unwatched is obj else None
-    return obj.unwatched if issubclass(kind, Watched) else None
+        return obj if issubclass(type(found), _WATCHERS) and found.__wrapped__ is obj else None
+    return obj.__wrapped__ if issubclass(kind, _WATCHERS) else None
 
 
 def reduction(original: Any) -> tuple[Any, ...]:
@@ -35,8 +38,8 @@ def reduction(original: Any) -> tuple[Any, ...]:
 
 def present_name(obj: Any) -> str | None:
     """Return the name by which pickle now finds an object that has an original; None if it has none."""
-    if not issubclass(type(obj), Watched):
-        return f"{obj.__qualname__}.unwatched"
+    if not issubclass(type(obj), _WATCHERS):
+        return f"{obj.__qualname__}.__wrapped__"
     return str(obj.__qualname__) if _found_by_name(obj) is obj else None
 
 

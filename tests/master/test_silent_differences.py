@@ -281,7 +281,7 @@ def task():
 def count():
     from pymw_worker.task_process import contents
     note = contents.Contents._note_all
-    contents.Contents._note_all = lambda self, values: print("read") or note(self, values)
+    contents.Contents._note_all = lambda self: print("read") or note(self)
 with pymw.Master(max_workers=1) as master:
     master.submit(count).result()
     for _ in range(30):

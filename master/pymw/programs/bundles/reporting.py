@@ -8,6 +8,7 @@ from pymw.programs.own_modules.module_origin import top_of
 from pymw.programs.own_modules.source_imports import Import
 
 _FUNCTIONS = (b"report", b"every")
+_OF_PICKLES = ("pymw_worker.task_process", "pymw_worker.pickling")  # which tasks don't import themselves
 
 
 def in_sources(sources: Iterable[bytes]) -> bool:
@@ -19,8 +20,6 @@ def in_sources(sources: Iterable[bytes]) -> bool:
 def in_imports(imports: Iterable[Import]) -> bool:
     """Return whether a pickled function with these imports may call them."""
     for statement in imports:
-        # Every pickle imports from task_process, which is not for tasks themselves.
-        is_internal = statement.module.startswith("pymw_worker.task_process")
-        if top_of(statement.module) == "pymw_worker" and not is_internal:
+        if top_of(statement.module) == "pymw_worker" and not statement.module.startswith(_OF_PICKLES):
             return True
     return False

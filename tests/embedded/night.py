@@ -104,6 +104,8 @@ class Night:
     Attributes:
         maps: The numbers of each map that the program submits.
         owed: The calls that were promised or computed: the run or the project must have each.
+        computed: How often each call was computed, except in a job that was cancelled meanwhile. A program
+            cancels a replaced job only after the project has the new one, so a client may still take it.
     """
 
     def __init__(self, folder: Path, monkeypatch, stack: ExitStack) -> None:
@@ -201,10 +203,12 @@ class Night:
         tasks = [task for task in self.client.tasks.values() if task.workunit in jobs]
         for task in tasks:
             self.client.finish(task.name, self._result_of(jobs[task.workunit]))
-            self.computed.update(jobs[task.workunit].calls)
         self.client.ask(0)
         names = {task.workunit for task in tasks}
-        self.owed.update(x for job in self.jobs() if job.name in names and job.has_result for x in job.calls)
+        finished = [job for job in self.jobs() if job.name in names]
+        self.owed.update(x for job in finished if job.has_result for x in job.calls)
+        cancelled = {job.name for job in finished if not (job.is_open or job.has_result)}
+        self.computed.update(x for name in names - cancelled for x in jobs[name].calls)
         return bool(tasks)
 
     def _result_of(self, job: Job) -> bytes:

@@ -356,10 +356,10 @@ def test_the_tasks_of_a_killed_program_come_last_unless_it_has_a_run(bench: Benc
     bench.submit("with-run", 2, seconds=300)
     bench.now += programs.LEASE_SECONDS + 1
     bench.ask(client, wants_work=False)
-    assert "its program no longer runs" in bench.why("killed_1").text
+    assert "its program no longer waits for it" in bench.why("killed_1").text
     assert bench.run(client, 2, lambda name: 300) == ["with-run_1", "with-run_2"]
     programs.renew_lease(bench.db, "killed", bench.now)
-    assert "its program no longer runs" not in bench.why("killed_3").text
+    assert "its program no longer waits for it" not in bench.why("killed_3").text
     bench.now += programs.LEASE_SECONDS + 1
     assert len(bench.ask(client)) == 3
 

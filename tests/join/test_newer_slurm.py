@@ -26,7 +26,7 @@ def test_a_call_with_two_cores_starts_two_processes(tmp_path: Path) -> None:
         wait_for((node.root / "ada/job_variables").exists, "the job", SOON, lambda: node.run("squeue"))
         permission = shared_disk.Permission(f"key 022 {node.root / 'ada'}")
         usual = {"PYTHONHASHSEED": "0", "OMP_NUM_THREADS": "2"}
-        variables = shared_disk.SharedTask(mock.Mock(), permission).variables(usual)
+        variables = shared_disk.SharedTask(mock.Mock(has_run=False), permission).variables(usual)
         in_call = shlex.join(["env", *(f"{name}={value}" for name, value in variables.items())])
         for options, count in (("-n 2", 2), ("-n 1", 1), ("-n 1 -c 2", 1), ("", 1)):
             assert node.run(f"{in_call} srun {options} echo step") == "step\n" * count

@@ -121,7 +121,9 @@ def test_a_run_keeps_the_doubt_of_every_call_that_a_process_has_made(run, tmp_pa
     assert run(MUTED, loading).count("draw uses a random generator") == 1
     assert main(["status", str(tmp_path / "saved")]) == 0
     assert "12 in doubt, such as task 1:\n  draw uses a random generator" in capsys.readouterr().out
-    assert run("def draw(seed): return random.Random(seed).random()", program.format("range(12)")) == ""
+    mended = "def draw(seed): return random.Random(seed).random()"
+    (line,) = run(mended, program.format("range(12)")).splitlines()
+    assert line.startswith("computing draw again, because its code has changed")
     main(["status", "--json", str(tmp_path / "saved")])
     assert json.loads(capsys.readouterr().out)["doubts"] == []
 

@@ -96,7 +96,7 @@ def test_calls_that_read_what_the_others_change_get_one_warning(master, function
 
 def test_so_do_calls_that_each_find_the_file_missing_and_begin_it_with_the_same_line(master, caplog):
     Path("journal.log").unlink()
-    list(master.map(count_if_there_and_append, range(3)))
+    run_together(master, [(count_if_there_and_append, number) for number in range(3)])
     (message,) = caplog.messages
     assert WARNING in message
 

@@ -93,13 +93,13 @@ class Ending:
     attempt: int = 0
     doubts: list[str] = field(default_factory=list)
     findings: Findings | None = None
-    own_findings: str | None = None
     is_provisional: bool = False
     is_saved: bool = False
     calls: bytes = b""
     duration: float | None = None
     unsynced: Sequence[str] = ()
     origin: str = ""
+    own_findings: str | None = None
 
     @property
     def details(self) -> str:

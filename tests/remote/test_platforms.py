@@ -9,7 +9,7 @@ from __future__ import annotations
 import os
 import pickle
 from collections.abc import Iterator
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
@@ -18,12 +18,16 @@ import httpx
 import pymw
 import pytest
 from pymw import errors
+from pymw.boinc.protocol.job_defaults import Demand
 from pymw.boinc.remote.account_key import VARIABLE
 from pymw.dispatching.narrow_computers import NarrowIntegers, Repetitions
+from pymw.interfaces.boinc import terms
+from pymw.interfaces.boinc.wide_computers import Width
 from pymw.programs import code_bundle
 from pymw.programs.bundles.several_calls import SeveralCalls
 from pymw.results.call_record import CallLog, CallRecord, ending_of
 from pymw.tasks import ending
+from pymw.tasks.agreement import BITWISE
 from pymw.tasks.ending import Ending
 from pymw.tasks.options import HERE, Options
 from pymw_packager import worker_archive
@@ -315,6 +319,35 @@ def test_a_job_from_before_any_computer_keeps_to_the_wide_ones_that_come(tmp_pat
                 assert futures[1].result(SOON) == NARROW
                 assert not futures[0].done() and not futures[0].running()
             futures[0].cancel()
+
+
+@pytest.mark.parametrize("has_started_again", [False, True])
+def test_a_job_for_wide_computers_goes_to_narrow_ones_when_the_last_has_left(
+    tmp_path, packages, monkeypatch, has_started_again
+):
+    monkeypatch.setattr("pymw.interfaces.boinc.wide_computers._LOOK_SECONDS", 0.1)
+    with quick(), opened(tmp_path, packages, 0) as site, ExitStack() as stack:
+        site.project.add_version(packages.get(NARROW, "none"))
+        attended = {WIDE: 1, NARROW: 1}
+        monkeypatch.setattr(type(site.project), "attended_platforms", lambda _: dict(attended))
+        options = {"project": site.project.folder, "environment": False, "run": tmp_path / "run"}
+        master = stack.enter_context(pymw.Master("boinc", **options))
+        future = master.submit(platform_with_numpy)
+        wait_for(master._interface.job_table.submitted, "the job")
+        if has_started_again:
+            master.detach()
+        del attended[WIDE]
+        if has_started_again:
+            future = stack.enter_context(pymw.Master("boinc", **options)).submit(platform_with_numpy)
+        with volunteers(site.url, site.project.owner_key(), 1, tmp_path, platforms=(NARROW,)):
+            assert future.result(SOON) == NARROW
+
+
+def test_only_a_job_that_has_left_narrow_computers_out_is_replaced_for_them() -> None:
+    plan = SimpleNamespace(lines=())
+    made = {width: terms.of(Options(), Demand(), BITWISE, plan, width) for width in Width}
+    replaced = {(old, new) for old in Width for new in Width if terms.lacks(made[old], made[new])}
+    assert replaced == {(Width.ANY, Width.WIDE), (Width.NARROW, Width.WIDE), (Width.WIDE, Width.NARROW)}
 
 
 def uses_pandas() -> int:

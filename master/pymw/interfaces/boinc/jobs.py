@@ -37,7 +37,7 @@ from pymw.interfaces.boinc.blobs import StagedBlobs, StagedFile
 from pymw.interfaces.boinc.platform_limits import PlatformLimits
 from pymw.interfaces.boinc.release_check import ReleaseCheck
 from pymw.interfaces.boinc.staged_files import MOST_IDLE, StagedFiles
-from pymw.interfaces.boinc.wide_computers import WideComputers
+from pymw.interfaces.boinc.wide_computers import WideComputers, Width
 from pymw.interfaces.kept_processes import may_keep_process
 from pymw.interfaces.packing.job import PackedJob, calls_of, wish_of
 from pymw.interfaces.preparation import Preparation, Uploads
@@ -463,13 +463,13 @@ class JobMaker:
         attended = set(self._backend.attended_platforms()).intersection(selectable)
         return attended - self.releases.excluded_platforms(options)
 
-    def keeps_to_wide(self, bundle: CodeBundle, options: Options) -> bool:
+    def width(self, bundle: CodeBundle, options: Options) -> Width:
         """Return whether a job that is made now leaves out the computers on which numpy would overflow."""
-        return self._wide.restricted(bundle, options, self.demand.min_quorum) is not options
+        return self._wide.width(bundle, options, self.demand.min_quorum)
 
-    def has_new_wide_computers(self) -> bool:
-        """Return once that `keeps_to_wide` has become true for earlier jobs."""
-        return self._wide.are_new(self.demand.min_quorum)
+    def has_new_width(self) -> bool:
+        """Return once that `width` has changed for earlier jobs."""
+        return self._wide.have_changed(self.demand.min_quorum)
 
     def _platforms_of(self, bundle: CodeBundle, options: Options) -> tuple[str, ...]:
         """Return the only platforms that a job may go to; none if it may go to all. Raises InterfaceError."""

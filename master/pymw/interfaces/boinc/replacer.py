@@ -17,7 +17,7 @@ from pymw.interfaces.base import Interface, Task
 from pymw.interfaces.boinc.copies import Copies
 from pymw.interfaces.boinc.jobs import JobMaker
 from pymw.interfaces.boinc.submitter import Refused, Submitter
-from pymw.interfaces.boinc.terms import Terms
+from pymw.interfaces.boinc.terms import Terms, lacks
 from pymw.interfaces.environments import NotReadyError
 from pymw.interfaces.job_table import Job, Stage
 from pymw.interfaces.packing.advance import PORTION
@@ -141,7 +141,7 @@ class Replacer:
     def _find_new_platforms(self) -> None:
         waiting = {job.task: job for job in self._table.submitted(Stage.SENT).values()}
         try:
-            if self._jobs.has_new_wide_computers():
+            if self._jobs.has_new_width():
                 self._table.request_review(waiting.values())
             with self._jobs.environments.updated(list(waiting)) as outdated:
                 self._table.request_review(waiting[task] for task in outdated)
@@ -168,7 +168,7 @@ class Replacer:
         for job in jobs:
             calls, options = job.open_calls(), _options_of(job)
             try:
-                is_outdated = any(terms - job.terms for terms in self._terms_now(job, options, known))
+                is_outdated = any(lacks(job.terms, terms) for terms in self._terms_now(job, options, known))
             except NotReadyError:
                 self.lacks_packages = True
                 continue

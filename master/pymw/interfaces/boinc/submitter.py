@@ -162,10 +162,10 @@ class Submitter:
 
     def terms_of(self, bundle: CodeBundle, options: Options) -> Terms:
         """Return the terms of a job that is made now. Raises NotReadyError, InterfaceError."""
-        keeps_to_wide = self._jobs.keeps_to_wide(bundle, options)  # first: `plan` may count computers anew
+        width = self._jobs.width(bundle, options)  # first: `plan` may count computers anew
         plan = self._jobs.environments.plan(bundle, options)
         self.platforms = plan.runs_on or self.platforms
-        return terms.of(options, self._jobs.demand, self._jobs.agreement, plan, keeps_to_wide)
+        return terms.of(options, self._jobs.demand, self._jobs.agreement, plan, width)
 
     def refuse(self, jobs: Collection[Job], error: BaseException) -> None:
         """End jobs that the project cannot get."""

@@ -1,7 +1,7 @@
 """Keeps tasks with numpy from computers whose default integer is narrower than the program's.
 
 An overflow raises no error there. A project with too few other computers for a quorum still uses them all.
-Once it has enough, the jobs that still wait are out of date (terms.py).
+When that changes, in either direction, the jobs that still wait are out of date (terms.py).
 """
 
 from __future__ import annotations
@@ -9,6 +9,7 @@ from __future__ import annotations
 import logging
 import time
 from collections.abc import Mapping
+from enum import Enum, auto
 
 from pymw_packager.warn_once import WarnOnce
 from pymw_platforms import all_platforms
@@ -25,6 +26,14 @@ log = logging.getLogger("pymw")
 _LOOK_SECONDS = 5.0  # the least time between two questions to the project
 
 
+class Width(Enum):
+    """The computers that a job is made for."""
+
+    ANY = auto()  # the task has no numpy, or no computer of the project is to be left out or needed
+    WIDE = auto()  # it leaves out the narrow ones
+    NARROW = auto()  # it needs them, because too few others attend
+
+
 class WideComputers:
     """Chooses the platforms of one project's tasks that have no option `platforms`. Any thread may use it."""
 
@@ -33,8 +42,8 @@ class WideComputers:
         self._integers = NumpyIntegers()
         self._attended: Mapping[str, int] = {}
         self._next_look: float | None = None  # until a task uses numpy
-        # The options of an unrestricted task, by whether it needs a GPU and by its wide platforms.
-        self._unrestricted: dict[tuple[bool, frozenset[str]], Options] = {}
+        # The options of a task with numpy, by its need of a GPU, its wide platforms, and the width it got.
+        self._given: dict[tuple[bool, frozenset[str], Width], Options] = {}
         self._next_review = 0.0
         self._warnings = WarnOnce()
 
@@ -45,45 +54,54 @@ class WideComputers:
 
     def restricted(self, bundle: CodeBundle, options: Options, quorum: int) -> Options:
         """Return a task's options, with the platforms whose integers are wide enough if it needs these."""
-        # The runtime's numpy has 64 bits on every computer.
-        if options.platforms or options.runtime or not self._integers.are_used(bundle, options):
+        if self.width(bundle, options, quorum) is not Width.WIDE:
             return options
         wide = self._wide_for(options)
-        if not self._can_restrict(options, wide, quorum):
-            self._unrestricted[bool(options.gpu), wide] = options
-            return options
         if left_out := sorted(self._attended.keys() - wide):
             self._warnings.warn(_notice(bundle.shown_name, left_out), topic=tuple(left_out))
         return options.changed(platforms=wide)
 
-    def are_new(self, quorum: int) -> bool:
-        """Return once that tasks which `restricted` has left to all computers can now keep to wide ones."""
-        if not self._unrestricted or time.monotonic() < self._next_review:
+    def width(self, bundle: CodeBundle, options: Options, quorum: int) -> Width:
+        """Return the computers that a task's job is made for now."""
+        # The runtime's numpy has 64 bits on every computer.
+        if options.platforms or options.runtime or not self._integers.are_used(bundle, options):
+            return Width.ANY
+        wide = self._wide_for(options)
+        width = self._width_now(options, wide, quorum)
+        self._given[bool(options.gpu), wide, width] = options
+        return width
+
+    def have_changed(self, quorum: int) -> bool:
+        """Return once that tasks need other computers than `width` has given them."""
+        if not self._given or time.monotonic() < self._next_review:
             return False
         self._next_review = time.monotonic() + _LOOK_SECONDS
         self.look_again()
-        unrestricted = dict(self._unrestricted)
-        kinds = [
-            kind for kind, options in unrestricted.items() if self._can_restrict(options, kind[1], quorum)
-        ]
-        for kind in kinds:
-            self._unrestricted.pop(kind, None)
-        return bool(kinds)
+        has_changed = False
+        for (needs_gpu, wide, given), options in dict(self._given).items():
+            width = self._width_now(options, wide, quorum)
+            if width not in (given, Width.ANY):
+                del self._given[needs_gpu, wide, given]
+                self._given[needs_gpu, wide, width] = options
+                has_changed = True
+        return has_changed
 
     def _wide_for(self, options: Options) -> frozenset[str]:
         major = self._integers.major_for(options)
         names = (each.name for each in all_platforms() if not self._integers.are_narrower(each, major))
         return frozenset(names)
 
-    def _can_restrict(self, options: Options, wide: frozenset[str], quorum: int) -> bool:
-        """Return whether the project serves narrow computers, and has enough others for the quorum."""
+    def _width_now(self, options: Options, wide: frozenset[str], quorum: int) -> Width:
         offer = self._backend.platform_offer(bool(options.gpu))
         if offer.served and wide.issuperset(offer.served):
-            return False
+            return Width.ANY
         if self._next_look is None:
             self._look()
         usable = wide.intersection(offer.selectable) - self._releases.excluded_platforms(options)
-        return sum(self._attended.get(platform, 0) for platform in usable) >= quorum
+        if sum(self._attended.get(platform, 0) for platform in usable) >= quorum:
+            return Width.WIDE
+        # While all computers are away, jobs gain nothing by admitting the narrow ones.
+        return Width.NARROW if self._attended.keys() - wide else Width.ANY
 
     def _look(self) -> None:
         try:

@@ -1,6 +1,7 @@
 """Two files whose names differ only by case never merge unnoticed."""
 
 import os
+from types import SimpleNamespace
 
 import pytest
 from pymw_worker.files.spellings import Spellings
@@ -8,7 +9,12 @@ from pymw_worker.files.spellings import Spellings
 
 @pytest.mark.parametrize(
     ("function", "args"),
-    [("open", ("a.csv", "w")), ("open", (b"./a.csv", os.O_WRONLY)), ("replace", ("new", "a.csv"))],
+    [
+        ("open", ("a.csv", "w")),
+        ("open", (b"./a.csv", os.O_WRONLY)),
+        ("replace", ("new", "a.csv")),
+        ("utime", ("a.csv", None)),
+    ],
 )
 def test_a_second_spelling_is_refused_where_it_is_the_same_file(tmp_path, monkeypatch, function, args):
     monkeypatch.chdir(tmp_path)
@@ -21,7 +27,30 @@ def test_a_second_spelling_is_refused_where_it_is_the_same_file(tmp_path, monkey
     spellings.check("open", ("a.csv",), {})
     with pytest.raises(RuntimeError, match="differ only by case"):
         spellings.check(function, args, {})
+    with pytest.raises(RuntimeError, match="differ only by case"):
+        spellings.check("open", (), {"file": "a.csv", "mode": "w"})
     spellings.check("rename", ("A.csv", "a.csv"), {})
+
+
+@pytest.mark.parametrize(("function", "args"), [("open", ("k/x/r.txt", "w")), ("mkdir", ("k/y",))])
+def test_a_second_spelling_of_a_folder_is_refused(tmp_path, monkeypatch, function, args):
+    monkeypatch.chdir(tmp_path)
+    spellings = Spellings(str(tmp_path))
+    (tmp_path / "K" / "x").mkdir(parents=True)
+    spellings.check("open", ("K/x/r.txt", "w"), {})
+    if not (tmp_path / "k").exists():
+        (tmp_path / "k").symlink_to("K")
+    with pytest.raises(RuntimeError, match="K and k differ only by case"):
+        spellings.check(function, args, {})
+
+
+def test_windows_refuses_a_colon_except_in_the_names_of_sqlite(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    spellings = Spellings(str(tmp_path))
+    monkeypatch.setattr("pymw_worker.files.spellings.os", SimpleNamespace(**vars(os) | {"name": "nt"}))
+    spellings.check("connect", (":memory:",), {})
+    with pytest.raises(RuntimeError, match="without a colon"):
+        spellings.check("open", ("at_12:30.csv", "w"), {})
 
 
 @pytest.mark.parametrize("kind", ["input", "database", "temporary"])

@@ -19,27 +19,33 @@ class Spellings(object):
 
     def check(self, function, args, kwargs):
         """Look at a call of one of Python's functions for files, before it is made. Raises RuntimeError."""
+        args = args or [kwargs[key] for key in ("file", "path", "database") if key in kwargs]
         if function in ("rename", "replace") and args[1:]:
             old, new = [_whole(path) or "" for path in args[:2]]
             self._names.pop(old.lower(), None)
             if old.lower() != new.lower():
                 self._note(args[1])
-        elif args and function in ("mkdir", "connect"):  # SQLite creates a database that is missing
-            self._note(args[0], looks_at_disk=function == "mkdir")
+        elif args and function in ("mkdir", "utime"):  # Path.touch only calls utime if it finds a file
+            self._note(args[0])
+        elif args and function == "connect":  # SQLite creates a database that is missing
+            self._note(args[0], is_surely_file=False)
         elif args and function.endswith("open") and _writes(args, kwargs):
             self._note(args[0])
 
-    def _note(self, given, looks_at_disk=True):
-        path = _whole(given)
-        if not path or not (
-            path.lower().startswith(self._prefix) or path.lower().startswith(self._temporary)
-        ):
+    def _note(self, given, is_surely_file=True):
+        path = _whole(given) or ""
+        roots = [root for root in (self._prefix, self._temporary) if path.lower().startswith(root)]
+        if not roots:
             return
-        parent, name = path.rsplit("/", 1)
-        asked = comparable(given).rsplit("/", 1)[-1]
-        # Not an OSError, which os.makedirs and many programs would ignore.
-        if os.name == "nt" and asked.strip(".") and asked != asked.rstrip(". "):
-            raise RuntimeError("Windows drops the dot or space at the end of %r: choose another name" % asked)
+        if os.name == "nt":
+            _check_for_windows(comparable(given).rsplit("/", 1)[-1], is_surely_file)
+        # Its folders too: os.makedirs("k/x") creates no folder k if there is a K.
+        parts = path.split("/")
+        for index in range(max(roots, key=len).count("/"), len(parts)):
+            self._note_name("/".join(parts[:index]), parts[index], is_surely_file)
+
+    def _note_name(self, parent, name, looks_at_disk):
+        path = parent + "/" + name
         earlier = self._names.get(path.lower())
         if earlier is None and looks_at_disk and path.lower().startswith(self._prefix):
             earlier = self._other_spelling(parent, name)  # an input, or a file of compiled code
@@ -61,6 +67,14 @@ class Spellings(object):
             return None
         self._listed[folder] = set(names)
         return ([each for each in names if each.lower() == name.lower() and each != name] + [None])[0]
+
+
+def _check_for_windows(name, is_surely_file):
+    """Raise RuntimeError for a name that Windows changes. os.makedirs, for one, would ignore an OSError."""
+    if name.strip(".") and name != name.rstrip(". "):
+        raise RuntimeError("Windows drops the dot or space at the end of %r: choose another name" % name)
+    if is_surely_file and ":" in name[2:]:  # earlier, it ends the name of a drive
+        raise RuntimeError("Windows would hide %r in another file: choose a name without a colon" % name)
 
 
 def _whole(path):

@@ -16,7 +16,6 @@ from pathlib import PurePath
 from types import BuiltinFunctionType, FunctionType, SimpleNamespace
 from typing import Any
 
-from pymw_packager import process_environment
 from pymw_packager.private_files import secret_rules
 
 from pymw.programs import notices
@@ -90,7 +89,6 @@ def secrets_among(small: Mapping[str, Any]) -> set[str]:
     labelled = [pair for pairs in strings.values() for pair in pairs]
     if not labelled:
         return set()
-    labelled += process_environment.copy().items()
     # A harmless name may have the same secret, such as a URL with the key in it.
     known = notices.recognizable(text for label, text in labelled if notices.names_secret(label))
     return {name for name, pairs in strings.items() if any(_is_secret(*pair, known) for pair in pairs)}

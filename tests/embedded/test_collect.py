@@ -93,6 +93,9 @@ def test_a_collected_value_is_offered_to_spot_checks_once_also_after_a_cancel(
 
 def test_a_collected_value_is_never_read_as_trusted(collected, tmp_path):
     run = collected(value=Probe(tmp_path / "made"))
+    with closing(store.open_to_read(run)) as connection:
+        (origin,) = connection.execute("SELECT origin FROM endings").fetchone()
+    assert origin == "volunteer"  # without it, readers would have to guess, as for an earlier release
     main(["export", str(run)])
     assert type(pymw.load_run(run)[0].exception) is pymw.UntrustedResult
     with pymw.Master(1, run=run) as master:

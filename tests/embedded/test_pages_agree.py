@@ -87,6 +87,12 @@ def test_the_cancelled_tasks_of_a_killed_program_wait_no_longer(site, submit, ca
     assert site.project.account().count("waiting") == 17
 
 
+def test_calls_that_their_program_has_cancelled_do_not_wait(project, submit):
+    submit(f"{RUNS[0]}_1", batch=RUNS[0], function="simulate")
+    project.note_calls(RUNS[0], {"simulate": FunctionCounts(submitted=10, finished=2, cancelled=7)})
+    assert project.account().count("waiting") == 1
+
+
 def test_a_cancelled_job_of_an_earlier_start_counts_for_the_later_one(project, submit):
     for run in RUNS:
         submit(f"{run}_1", batch=run, function="simulate")

@@ -6,15 +6,17 @@ import time
 from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 
 import pymw
 import pytest
 from pymw.boinc.protocol import project_facts, rpc_format
-from pymw.boinc.protocol.project_releases import HEADER
+from pymw.boinc.protocol.project_releases import HEADER, ProjectReleases
 from pymw.boinc.remote import backend as remote
 from pymw.cli.main import main
 from pymw.errors import InterfaceError, ProjectError
 from pymw.interfaces.boinc import release_check
+from pymw.tasks.options import Options
 from pymw_packager import releases
 from pymw_packager.hashing import hashes
 from pymw_packager.releases import CURRENT, UNNAMED, Release
@@ -290,6 +292,19 @@ def test_without_a_new_app_version_the_program_gets_one_error(project, home, opt
         with pytest.raises(InterfaceError, match=command):
             list(master.map(abs, range(100)))
     assert project.counts().workunits == 0
+
+
+def test_a_platform_is_excluded_only_if_all_its_app_versions_for_a_task_are_outdated():
+    app_releases = {
+        f"{WINDOWS}__pymw_gpu_opencl_amd": UNNAMED,
+        f"{WINDOWS}__pymw_gpu_opencl_nvidia": CURRENT,
+        f"{NARROW}__pymw_gpu_opencl_nvidia": UNNAMED,
+        NARROW: CURRENT,
+    }
+    stock = SimpleNamespace(is_embedded=False, releases=lambda: ProjectReleases(app_versions=app_releases))
+    check = release_check.ReleaseCheck(stock)
+    assert check.excluded_platforms(Options(gpu="opencl")) == {NARROW}
+    assert check.excluded_platforms(Options()) == set()
 
 
 def test_an_outdated_platform_is_named_once_and_by_the_status(project, home, caplog, capsys):

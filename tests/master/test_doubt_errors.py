@@ -13,10 +13,14 @@ from types import SimpleNamespace
 import numpy as np
 import pymw
 import pytest
+from pymw.dispatching.proven_doubts import ProvenDoubts
 from pymw.files.returning import file_report
 from pymw.runs.again import Again
 from pymw.runs.table import Table
-from pymw.tasks import findings, shared_texts
+from pymw.tasks import findings, shared_texts, wrong_values
+from pymw.tasks.ending import VALUE, Ending
+from pymw.tasks.options import Options
+from pymw.tasks.reasons import Cause, Reason
 from pymw_worker.files import lookup_purpose
 from pymw_worker.formats import input_list
 from pymw_worker.task_api import call_findings
@@ -130,6 +134,26 @@ def test_a_run_raises_again_without_computing_unless_it_is_told_to_warn(tmp_path
     assert [task.exception.value for task in saved] == values[0]
     with closing(Again(pymw.MulticoreInterface(1), folder)) as again:
         assert again.submit_failed() == []
+
+
+@pytest.mark.slow
+def test_a_saved_call_s_numbers_count_when_a_later_start_draws_them_again(tmp_path):
+    with pymw.Master(1, run=tmp_path / "run") as master:
+        assert master.submit(drawing(), 0).result(SOON) == FIRST_NUMBER
+    with pymw.Master(1, run=tmp_path / "run") as master:
+        call = drawing()
+        assert master.submit(call, 0).result(SOON) == FIRST_NUMBER
+        assert are_errors(outcomes([master.submit(call, 1)]), "a random generator") == [True]
+
+
+def test_a_saved_call_is_computed_again_only_if_all_its_causes_are_cured():
+    proven = ProvenDoubts(SimpleNamespace(in_process=False, in_place=True), None, None)
+    task, end = SimpleNamespace(options=Options(), writes=None), Ending(VALUE)
+    cured, lasting = Reason(Cause.LOOKUP, "missed a file"), Reason(Cause.GENERATOR, "drew numbers")
+    wrong_values.note(end, [cured], None)
+    assert proven.of_saved(task, end) is None
+    wrong_values.note(end, [cured, lasting], None)
+    assert proven.of_saved(task, end) == [cured, lasting]
 
 
 @pytest.mark.slow

@@ -94,6 +94,17 @@ def test_a_value_counts_as_changed_exactly_if_its_pickle_differs():
     assert outcomes[True] > 10 and outcomes[False] > 100
 
 
+def test_a_redefined_class_inside_a_library_s_object_is_a_change(monkeypatch):
+    first, second = (type("Step", (), {"__module__": "__main__", "rate": rate}) for rate in (1, 2))
+    monkeypatch.setattr("__main__.Step", first, raising=False)
+    queue = collections.deque([first])
+    contents = MutableValues([queue], {})
+    assert contents.are_unchanged()
+    monkeypatch.setattr("__main__.Step", second)
+    queue[0] = second
+    assert not contents.are_unchanged()
+
+
 def test_plain_instances_have_the_pickle_that_all_reducers_would_give(monkeypatch):
     values = [tree(random.Random(seed), 3, []) for seed in range(50)]
     quick = GraphPickler().dumps(values)

@@ -44,6 +44,15 @@ exec(open("clock.py").read())
 assert look() == expected
 assert abs(datetime.now().timestamp() - time.time()) < 60
 """
+# Lima has New York's time only in winter. Without time.tzset, the process keeps its zone.
+CHANGED_VARIABLE = """
+import io, os, zoneinfo
+from datetime import datetime
+from pymw.programs.settings import time_zone
+os.environ["TZ"] = "America/Lima"
+sent = zoneinfo.ZoneInfo.from_file(io.BytesIO(time_zone.current().rules))
+assert datetime.fromtimestamp(1783000000, sent).replace(tzinfo=None) == datetime.fromtimestamp(1783000000)
+"""
 
 
 def run(folder, program, zone):
@@ -71,3 +80,7 @@ def test_a_task_has_the_zone_and_a_run_keeps_its_values_in_another(tmp_path, zon
 @pytest.mark.parametrize("zone", ["Australia/Sydney", SUMMER_RULES])
 def test_python_has_the_zone_where_the_system_takes_none(tmp_path, zone):
     run(tmp_path, WITHOUT_TZSET, zone)
+
+
+def test_a_variable_that_is_not_in_force_does_not_choose_the_zone(tmp_path):
+    run(tmp_path, CHANGED_VARIABLE, "America/New_York")

@@ -136,6 +136,17 @@ def test_an_unnamed_file_leaves_only_if_an_option_asks_for_it(lab):
     assert b"PRIVATE" in public(files=["data_lab/pat*.json"])
 
 
+def test_asking_for_a_package_sends_no_data_of_one_with_a_longer_name(lab, monkeypatch):
+    write(Path(), {"data_lab_2/__init__.py": "def nothing(): pass", "data_lab_2/cohort.json": "NEIGHBOUR"})
+    importlib.invalidate_caches()
+    neighbour = importlib.import_module("data_lab_2")
+    monkeypatch.setitem(sys.modules, "data_lab_2", sys.modules.pop("data_lab_2"))  # removed after the test
+    code = code_bundle.pickled(neighbour.nothing, modules=["data_lab"])
+    public = publishing.without_unnamed_data(code, Options(modules=["data_lab"])).data
+    assert b"NEIGHBOUR" in code.data
+    assert b"PRIVATE" in public and b"NEIGHBOUR" not in public
+
+
 def test_a_file_stays_if_only_an_import_that_no_task_makes_has_read_it(lab, monkeypatch):
     Path("data_lab/cohort.py").write_text("from . import HERE\nROWS = (HERE / 'patients.json').read_text()")
     Path("data_lab/units.py").write_text(

@@ -1,6 +1,7 @@
 """Short calls share a comparison of large variables, and are repeated if it finds a change."""
 
 import json
+import os
 import pickle
 import shutil
 import sys
@@ -11,7 +12,7 @@ from pathlib import Path
 
 import pytest
 from pymw.interfaces.pool import returned
-from pymw_worker.task_process import announcements, compiled_code
+from pymw_worker.task_process import announcements, compiled_code, effects
 from pymw_worker.task_process.elements import Elements
 
 from tests.master.programs import write
@@ -233,6 +234,21 @@ with pymw.Master(max_workers=1, doubts=DOUBTS) as master:
     try: print(json.dumps(list(zip(*calls))))
     except pymw.DoubtError as error: print(json.dumps([str(error), 0]))
 """
+BUFFERING = """
+def buffer_stdout():
+    ctypes = __import__("ctypes")
+    sys.buffer = ctypes.create_string_buffer(4096)
+    sys.libc.setvbuf(ctypes.c_void_p.in_dll(sys.libc, "stdout"), sys.buffer, 0, 4096)
+    sys.libc.printf
+"""
+
+
+@pytest.mark.slow
+@on_linux
+def test_a_write_that_waits_in_the_c_library_s_buffer_counts_as_made(tmp_path):
+    text = SLOW + BUFFERING + FINAL.replace("sys.libc.usleep", "buffer_stdout()").replace("DOUBTS", "'raise'")
+    message, _, _ = calls_of(tmp_path, text.replace("WORK", "sys.libc.printf(b' ')"))  # JSON allows it
+    assert "may have seen an earlier call's change of LINKS" in message
 
 
 @pytest.mark.slow
@@ -435,3 +451,17 @@ def test_the_quick_comparison_tells_equal_objects_apart_and_sees_moves(change, s
     assert elements.are_same()
     exec(change, names)
     assert not elements.are_same()
+
+
+def test_the_quick_comparison_sees_an_element_move_between_neighbours():
+    first, second = sorted([[], []], key=id)
+    element = object()
+    first.append(element)
+    elements = Elements([first, second], [])
+    second.append(first.pop())
+    assert not elements.are_same()
+
+
+@pytest.mark.parametrize("flag", ["O_RDONLY", "O_WRONLY", "O_RDWR", "O_CREAT", "O_TRUNC"])
+def test_opening_a_file_is_an_effect_unless_it_is_only_read(flag):
+    assert effects.is_effect("open", ("results.bin", None, getattr(os, flag))) == (flag != "O_RDONLY")

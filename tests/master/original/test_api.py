@@ -200,6 +200,15 @@ def text_of(name):  # type: ignore[no-untyped-def]
     return Path(name.lower()).read_text()
 
 
+def test_each_task_of_a_loop_has_its_own_data_files(master: pymw.PyMW_Master, tmp_path: Path) -> None:
+    for case in ("first", "second"):
+        path = tmp_path / case / "params.txt"
+        path.parent.mkdir()
+        path.write_text(case)
+        task = master.submit_task(text_of, ("params.txt",), data_files=[str(path)])
+        assert master.get_result(task) == (task, case)
+
+
 @pytest.mark.parametrize("files", [["params.txt"], True])
 def test_data_files_have_their_short_names_beside_the_master_s_files(files, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)

@@ -17,10 +17,11 @@ import pymw
 import pytest
 from pymw.programs.changes import fingerprint
 from pymw.programs.pickles import pickling
-from pymw.runs.input_files import Entry
+from pymw.runs.input_files import Disk, Entry, Verdict
 from pymw.tasks.findings import Findings
 from pymw_worker.errors import FormatError
-from pymw_worker.formats import input_list
+from pymw_worker.formats import file_times, input_list
+from pymw_worker.reads import states
 from pymw_worker.reads.job_report import JobReport
 
 from tests.support import warm_python
@@ -296,6 +297,15 @@ def test_initializers_libraries_commands_and_generic(tmp_path, monkeypatch):
     (second,), _ = run_script(tmp_path, OTHER_WAYS)
     of_first_calls = {name: [0] for name in ("pandas", "command", "variable", "generic")}
     assert computed(first, second) == {"initializer": [0, 1], **of_first_calls}
+
+
+def test_a_stamp_that_was_recent_does_not_spare_reading_the_file(tmp_path, monkeypatch):
+    monkeypatch.setattr(file_times, "may_change_unnoticed", lambda status, now: True)
+    path = tmp_path / "rates.csv"
+    path.write_bytes(b"corrected")
+    stamp = states.stamp_of(path.stat())
+    entry = Entry(input_list.FILE, str(path), "the digest before the correction", stamp, 0)
+    assert Disk(None, None).verdict(entry, [entry.name]) is Verdict.CHANGED
 
 
 def test_above_a_gigabyte_the_stamp_decides(tmp_path, monkeypatch):

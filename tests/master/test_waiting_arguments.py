@@ -67,6 +67,23 @@ def test_only_the_first_arrays_are_stored_and_these_are_not_hashed(monkeypatch: 
     assert sum(hashed) // LEAST == 2, "the third array, twice"
 
 
+def test_one_pickler_reads_each_argument_by_itself(monkeypatch: pytest.MonkeyPatch) -> None:
+    files, begin = [], Hash.__init__
+    monkeypatch.setattr(Hash, "__init__", lambda self: files.append(begin(self)))
+    shared, array = [1], np.zeros(LEAST, "u1")
+    rows = [{"number": number, "shared": shared, "array": array} for number in range(20)]
+    rows[3]["key"] = lambda: 0  # only cloudpickle takes it
+    waiting = WaitingArguments([rows], 20, Store(str))
+    with warnings.catch_warnings():
+        warnings.simplefilter("error")
+        for number in reversed(range(1, 20)):
+            waiting.check(number)
+    shared.append(2)
+    with pytest.warns(UserWarning, match="changed argument 1"):
+        waiting.check(0)
+    assert len(files) == 3, "one for all rows, and two for that with the lambda"
+
+
 def test_a_file_that_tasks_write_to_is_not_a_changed_argument(tmp_path: Path) -> None:
     store, results = Store(str), np.memmap(tmp_path / "results", "u1", "w+", shape=LEAST)
     waiting = WaitingArguments([[results]], 1, store)

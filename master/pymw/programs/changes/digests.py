@@ -16,11 +16,15 @@ class Hash:
     """
 
     def __init__(self) -> None:
+        self.clear()
+
+    def clear(self) -> None:
+        """Forget what has been written."""
         self._hash = hashlib.sha256()
 
     def write(self, data: Any) -> None:
         """Add bytes, or the memory of an array."""
-        self._hash.update(pickle.PickleBuffer(data).raw())
+        self._hash.update(data if type(data) is bytes else pickle.PickleBuffer(data).raw())
 
     def of(self, value: Any, pickler: pickle.Pickler | None = None) -> bytes | None:
         """Return the hash of a value's pickle; None if it cannot be pickled.

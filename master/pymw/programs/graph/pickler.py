@@ -31,7 +31,7 @@ from pymw.programs.graph.definitions import (
     is_pickled_by_name,
     module_of_globals,
 )
-from pymw.programs.graph.dependencies import Dependencies, FunctionCode
+from pymw.programs.graph.dependencies import NO_DEPENDENCIES, Dependencies, FunctionCode
 from pymw.programs.own_modules.by_value import is_by_value, is_handmade
 from pymw.programs.own_modules.module_origin import is_of_pymw, is_own
 from pymw.programs.pickles import cloudpickle_layout, own_annotations, pickling, plain_classes, rebuilding
@@ -97,6 +97,8 @@ class GraphPickler(pickling.WorkerPickler):
 
     def dependencies(self) -> Dependencies:
         """Return the parts of the program that the values so far refer to."""
+        if not (self.definitions or self._codes or self.references.modules or self._module_objects):
+            return NO_DEPENDENCIES
         return Dependencies(
             definitions=tuple(self.definitions.values()),
             codes=tuple(self._codes),
@@ -106,7 +108,9 @@ class GraphPickler(pickling.WorkerPickler):
 
     def written_objects(self) -> dict[int, Any]:
         """Return all objects that it has written, by id. A storage counts even if only a part is sent."""
-        return {object_id: obj for object_id, (_, obj) in self.memo.copy().items()} | self._tensors.storages
+        objects = {object_id: obj for object_id, (_, obj) in self.memo.copy().items()}
+        objects.update(self._tensors.storages)
+        return objects
 
     def _replace_in_memo(self, replacements: Mapping[int, Replacement]) -> None:
         """Write the substitutes, and let the memo take the originals for them. Strings have no reducer."""

@@ -117,6 +117,8 @@ class TaskChecks:
 
     def of_arguments(self, objects: dict[int, Any], references: References) -> list[PickledCall]:
         """Return the checks of a call's arguments, given the objects in their pickle."""
+        if not references.types:  # built-in containers are neither arrays nor generators
+            return []
         name = call_checks.ARGUMENT
         checks = []
         for array in _shared_arrays(objects, references):

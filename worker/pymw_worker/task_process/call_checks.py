@@ -436,8 +436,10 @@ class FunctionChecks(object):
 
     def after_call(self, checks_of_call):
         """Report what the call has done, except the findings in PROVEN."""
-        self._report_imports()
-        self._report_changes(checks_of_call)
+        if self.folders or self.unsent_modules:
+            self._report_imports()
+        if checks_of_call or self.caches:
+            self._report_changes(checks_of_call)
 
     def _report_imports(self):
         """Report the program's modules that the call has loaded or looked for."""
@@ -467,7 +469,7 @@ class FunctionChecks(object):
 
     def _report_changes(self, checks_of_call):
         """Run the checks, as far as there is time. One that has reported a change is not run again."""
-        if not (checks_of_call or self.caches) or not _process.has_time():
+        if not _process.has_time():
             return
         reported = _process.run(checks_of_call)
         by_call = [check.name for check in checks_of_call if getattr(check, "is_seeded_by_call", False)]

@@ -39,6 +39,7 @@ _FATAL = (MemoryError, ImportError, errors.Unloadable)
 # On a shared disk all computers have the same modules, and the job's earlier calls have had their effects.
 _FATAL_ON_SHARED_DISK = (MemoryError, errors.Unloadable)
 _ATOMS = (type(None), bool, int, float, complex, text.BYTES, text.TEXT)
+_function_module = []  # task_process/function.py, once a call has needed it
 
 
 class Calls(object):
@@ -127,6 +128,7 @@ class _Job(object):
         self._reads = sys.modules.get(names.READS)
         self._task = self._reads and self._reads.current()  # only a run wants to know what calls read
         self._process = os.getpid()
+        self._has_slot = ended.has_slot
         self._marker = _CallMarker()
         self._series = series.Series(self._attempt, self._accept)
         findings = sys.modules.get(_FINDINGS) if self._is_sent else None
@@ -154,7 +156,8 @@ class _Job(object):
     def _attempt(self, position):
         """Make one call, and return its _Outcome; None in a fork that the function has made."""
         ended, marks, findings, outcome = self._ended, self._marks, self._findings, _Outcome()
-        ended.begin_call(position)
+        if self._has_slot:
+            ended.begin_call(position)
         if marks:
             marks.begin()
         if position + 1 in self._marker.crashes:
@@ -163,7 +166,8 @@ class _Job(object):
             outcome.failure = (CRASHED, is_kill and KILLED or "", None)
             outcome.trace = "the task's process %s\n" % description
         else:
-            self._marker.set(position + 1, self._survives and ended.may_go_on())
+            if self._has_slot:
+                self._marker.set(position + 1, self._survives and ended.may_go_on())
             earlier_lookups = self._lookups and self._lookups.count()
             call = self._calls[position]
             findings.position, findings.found = position, None
@@ -333,6 +337,7 @@ class _Ended(object):
     Attributes:
         first: The position of the call whose value is the first.
         is_report_full: Whether there is no room for the findings of further calls.
+        has_slot: Whether the job runs in a slot. Elsewhere, calls have no marker, and need no `begin_call`.
     """
 
     def __init__(self, calls, seconds, in_parts):
@@ -340,6 +345,7 @@ class _Ended(object):
         self._calls = calls
         self._seconds = seconds
         self._slot = os.environ.get(names.SLOT_VARIABLE)
+        self.has_slot = bool(self._slot)
         self._last_look = 0.0
         self._journal = _open_journal(self._slot) if in_parts else None
         self._journaled = 0  # values
@@ -355,11 +361,11 @@ class _Ended(object):
 
     def may_begin_call(self, task=None):
         """Return whether there is time and room for another call, given the Task of reads/watch.py."""
-        if self.values and self._is_late():
-            return False
-        is_full = self._traced >= MAX_TRACED or self.is_report_full or (task and task.is_full())
-        if is_full and self._seconds is not None:  # another job has room for the rest
-            return False
+        if self._seconds is not None:  # otherwise no other job would get the rest
+            if self.values and self._is_late():
+                return False
+            if self._traced >= MAX_TRACED or self.is_report_full or (task and task.is_full()):
+                return False
         # Later values could not leave either. The program divides the job, and finds the faulty call.
         return self._journal is None or not self._journal.has_unreturnable
 
@@ -410,9 +416,7 @@ class _Ended(object):
         self._journaled = len(self.values)
 
     def begin_call(self, position):
-        """Make progress and checkpoints apply to this call."""
-        if not self._slot:
-            return
+        """Make progress and checkpoints apply to this call of a job that has a slot."""
         file_limit = sys.modules.get("pymw_worker.task_process.file_limit")  # only workers import it
         if file_limit is not None:
             file_limit.begin_call()
@@ -429,8 +433,6 @@ class _Ended(object):
 
     def _is_late(self):
         """Return whether the job's time is over, or its project has asked it to begin no further call."""
-        if self._seconds is None:
-            return False
         now = time.time()
         if self._slot and not 0 <= now - self._last_look < _SPLIT_PAUSE:
             self._last_look = now
@@ -565,6 +567,8 @@ def load(call):
 
 
 def _unpickled(call):
-    from pymw_worker.task_process.function import load_call
+    if not _function_module:  # the statement takes longer than unpickling small arguments
+        from pymw_worker.task_process import function
 
-    return load_call(call)
+        _function_module.append(function)
+    return _function_module[0].load_call(call)

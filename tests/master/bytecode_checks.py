@@ -3,6 +3,7 @@
 tests/test_pythons.py runs it under each Python that PyMW admits, so it needs no pytest.
 """
 
+import collections
 import dis
 import itertools
 from types import CodeType
@@ -93,6 +94,57 @@ def problems_with_elements():
                 yield f"not found: {change}"
 
 
+class Star:
+    def __init__(self):
+        self.x, self.y = 1, 2
+
+
+class Planet(Star):
+    pass
+
+
+class Slotted:
+    __slots__ = ("x",)
+
+
+# What makes a row of a table, and the statements that change it as `v`.
+ROWS = [
+    (lambda: [1, 2], ["v[1] = 2.0", "v.reverse()", "v.pop()", "v.clear()", "v += range(999)"]),
+    (lambda: list(range(300)), ["v[-1] = 0"]),
+    (lambda: {"x": 1, "y": 2}, ["v['y'] = 2.0", "v['z'] = v.pop('y')", "v['x'] = v.pop('x')", "v.clear()"]),
+    (lambda: dict.fromkeys(range(50)), ["v[49] = 0", "v.popitem()"]),
+    (lambda: {1}, ["v.add(2)", "v.clear(); v.add(1.0)"]),
+    (lambda: set(range(50)), ["v.remove(49); v.add(49.0)"]),
+    (lambda: collections.defaultdict(list, x=1), ["v[0]", "v['x'] = 2", "v.default_factory = set"]),
+    (lambda: collections.Counter(x=1), ["v['x'] += 1", "v.__dict__ = {}"]),
+    (Star, ["v.y = 2.0", "v.z = 0", "del v.x; v.x = 1", "v.__dict__ = {}", "v.__class__ = Planet"]),
+    (Slotted, ["v.x = 0"]),
+]
+
+
+def compared_often(rows):
+    """Return the Elements of some rows, after so many comparisons that it has images of their memory."""
+    rows += [vars(row) for row in rows if hasattr(row, "__dict__")]  # a lost reference would spoil the images
+    elements = Elements([*rows, list(range(300))], [])
+    assert all(elements.are_same() for _ in range(20))
+    return elements
+
+
+def problems_with_images():
+    """Yield the changes that an image of the memory hides. Each Python has its own layout."""
+    for make, changes in ROWS:
+        for change, position in itertools.product(changes, [0, 150, 299]):
+            rows = [make() for _ in range(300)]
+            elements = compared_often(rows)
+            names = {"Planet": Planet}
+            exec(f"def change(v): {change}", names)
+            for _ in range(100):  # Python takes short cuts in code that runs often
+                names["change"](make())
+            names["change"](rows[position])
+            if elements.are_same():
+                yield f"not found in an image: {change}"
+
+
 if __name__ == "__main__":
-    found = [*problems(), *problems_with_elements()]
+    found = [*problems(), *problems_with_elements(), *problems_with_images()]
     assert not found, "\n".join(found)

@@ -1,18 +1,20 @@
 """Tells quickly whether many containers still hold the same objects.
 
 A loop over 20,000 lists takes milliseconds, even inside `map`. The garbage collector lists their elements in
-a tenth of that time, and the addresses in two such lists can be compared as bytes.
+a tenth of that time, and the addresses in two such lists can be compared as bytes. Containers that are
+compared again and again are listed only where their memory has changed (memory_images.py).
 """
 
 import gc
 import operator
 import sys
 
+from pymw_worker.task_process import memory_images
+
 _END = (object(),)  # follows each container, or an element could move to the next one unnoticed
 _MANY = 200  # elements; fewer are compared more quickly one by one
-_BLOCK = (
-    1024  # containers that are read at once. Longer lists would each need fresh memory, and miss the cache.
-)
+_BLOCK = 256  # containers that are read at once. Any write between them makes their image useless.
+_WORTH_IMAGE = 16  # comparisons of a block, which together take longer than making its image
 _IS_CPYTHON = getattr(getattr(sys, "implementation", None), "name", None) == "cpython"
 
 _readers = []  # has the function that returns the addresses in a list, or None, once it is needed
@@ -45,18 +47,23 @@ class Elements(object):
         self._views = list(views)
         self._blocks = []
         containers = sorted(containers, key=id)  # most of the time goes into reading memory
-        for start in range(0, len(containers), _BLOCK):
-            self._add_block(containers[start : start + _BLOCK])
+        kinds = set(map(type, containers))
+        shown = set(filter(memory_images.can_show, kinds if _IS_CPYTHON else ()))
+        self._add_blocks([each for each in containers if type(each) in shown], True)
+        self._add_blocks([each for each in containers if type(each) not in shown], False)
         for start in range(0, len(self._views), _BLOCK):
-            self._blocks.append(((), self._views[start : start + _BLOCK]))
+            self._blocks.append(_Block((), self._views[start : start + _BLOCK], False))
         self._lengths = list(map(len, self._views))
-        # This also keeps other objects from getting their addresses.
-        self._elements = list(map(_elements_of, self._blocks))
-        self.size = len(self._views) + sum(map(len, self._elements))
-        self._read_addresses = _address_reader() if self.size > _MANY else None
-        self._addresses = self._read_addresses and list(map(self._read_addresses, self._elements))
+        self.size = len(self._views) + sum([len(block.elements) for block in self._blocks])
+        if self.size > _MANY and _address_reader():
+            for block in self._blocks:
+                block.note_addresses()
 
-    def _add_block(self, containers):
+    def _add_blocks(self, containers, may_have_images):
+        for start in range(0, len(containers), _BLOCK):
+            self._add_block(containers[start : start + _BLOCK], may_have_images)
+
+    def _add_block(self, containers, may_have_image):
         """Add what the collector lists the elements of, and the dictionaries whose keys it may omit."""
         listed, with_names = [], []
         for container in containers:
@@ -74,29 +81,65 @@ class Elements(object):
             elif issubclass(kind, dict):
                 with_names.append(container)
             listed += container, _END
-        self._blocks.append((tuple(listed), with_names))
+        self._blocks.append(_Block(tuple(listed), with_names, may_have_image))
 
     def are_same(self):
         """Return whether each container has the identical objects, in the same order."""
         if list(map(len, self._views)) != self._lengths:
             return False
-        for number, block in enumerate(self._blocks):
-            elements = _elements_of(block)
-            if len(elements) != len(self._elements[number]):
-                return False
-            if self._read_addresses is None:
-                if not all(map(operator.is_, elements, self._elements[number])):
-                    return False
-            elif self._read_addresses(elements) != self._addresses[number]:
-                return False
+        return all(map(_Block.is_same, self._blocks))
+
+
+class _Block(object):
+    """Some containers, and their elements at one moment.
+
+    Args:
+        listed: Those whose elements the collector lists, each followed by _END.
+        iterated: Those whose elements a loop yields.
+        may_have_image: Whether an image of `listed` would show all their changes.
+    """
+
+    def __init__(self, listed, iterated, may_have_image):
+        self._listed = listed
+        self._iterated = iterated
+        self._for_image = listed[::2] if may_have_image else ()
+        self.elements = self._elements_now()  # this also keeps other objects from getting their addresses
+        self._addresses = None
+        self._image = None  # of a moment at which the containers had these elements
+        self._comparisons = 0  # since the last image
+
+    def note_addresses(self):
+        """Prepare for quicker comparisons."""
+        self._addresses = _readers[0](self.elements)
+
+    def is_same(self):
+        """Return whether the containers have the same elements."""
+        self._comparisons += 1
+        image = self._image  # another thread may compare, too
+        if image is not None and image.is_current():
+            return True
+        self._image = image = None
+        if self._comparisons >= _WORTH_IMAGE and self._for_image and self._addresses:
+            self._comparisons = 0
+            image = memory_images.of(self._for_image)
+        if not self._has_same_elements():
+            return False
+        if image is not None and image.is_current():
+            self._image = image
         return True
 
+    def _has_same_elements(self):
+        elements = self._elements_now()
+        if len(elements) != len(self.elements):
+            return False
+        if self._addresses is None:
+            return all(map(operator.is_, elements, self.elements))
+        return _readers[0](elements) == self._addresses
 
-def _elements_of(block):
-    listed, iterated = block
-    elements = gc.get_referents(*listed)
-    any(map(elements.extend, iterated))  # three times as quick as itertools.chain
-    return elements
+    def _elements_now(self):
+        elements = gc.get_referents(*self._listed)
+        any(map(elements.extend, self._iterated))  # three times as quick as itertools.chain
+        return elements
 
 
 def _address_reader():

@@ -56,7 +56,8 @@ KINDS = [
     (lambda a, b: (a, b), []),
     (Pair, []),
     (lambda a, b: {1, 2}, ["v.add(3)"]),
-    (lambda a, b: np.zeros(2), ["v[0] = 1"]),
+    (lambda a, b: np.zeros(2), ["v[0] = 1", "v.resize(2, 1)", "v.flags.writeable = False"]),
+    (lambda a, b: np.zeros(600), ["v[-1] = 1"]),
     (lambda a, b: bytearray(2), ["v[0] = 1"]),
 ]
 LEAVES = [0, "text", 2.5, dt.date(2020, 1, 1), Path("data")]
@@ -118,3 +119,18 @@ def test_only_what_has_its_own_way_of_pickling_is_pickled_again(monkeypatch):
     contents = MutableValues([[Box(0)]], {})
     monkeypatch.setitem(copyreg.dispatch_table, Box, lambda box: (int, ()))
     assert not contents.are_unchanged()
+
+
+@pytest.mark.parametrize("changed", range(3))
+def test_data_beyond_what_is_copied_is_still_compared(changed):
+    arrays = [np.zeros(size) for size in (400_000, 400_000, 1000)]
+    contents = MutableValues(arrays, {})
+    assert contents.are_unchanged()
+    arrays[changed][-1] = 1
+    assert not contents.are_unchanged()
+
+
+def test_small_arrays_are_compared_without_a_pickle_for_each(monkeypatch):
+    contents = MutableValues([[np.zeros(3) for _ in range(10)]], {})
+    monkeypatch.setattr(GraphPickler, "reducer_override", None)
+    assert contents.are_unchanged()

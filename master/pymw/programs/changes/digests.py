@@ -1,4 +1,4 @@
-"""Tells whether a value still pickles to the same bytes, without keeping them."""
+"""Tells whether a value still pickles to the same bytes, without keeping many of them."""
 
 from __future__ import annotations
 
@@ -7,6 +7,8 @@ import pickle
 from typing import Any
 
 import cloudpickle
+
+_MOST_COPIED = 1 << 22  # bytes
 
 
 class Hash:
@@ -38,3 +40,26 @@ class Hash:
         except (Exception, SystemExit):  # a value's own code may call sys.exit()
             return None
         return self._hash.digest()
+
+
+class PartlyCopied(Hash):
+    """Hashes only what exceeds a few megabytes. Copying and comparing the rest takes a tenth of the time.
+
+    Attributes:
+        copies: The pieces that the hash lacks, each with its number among all pieces.
+    """
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.copies: list[tuple[int, bytes]] = []
+        self._room = _MOST_COPIED
+        self._pieces = 0
+
+    def write(self, data: Any) -> None:
+        piece = pickle.PickleBuffer(data).raw()
+        self._pieces += 1
+        if len(piece) > self._room:
+            super().write(data)
+        else:
+            self._room -= len(piece)
+            self.copies.append((self._pieces, bytes(piece)))

@@ -1,16 +1,18 @@
 """Tells whether values that can change in place still would have the same pickle.
 
-    STARS = [Star(n, numpy.zeros(3)) for n in range(20000)]
+    STARS = [Star(n, pandas.Series([n])) for n in range(20000)]
 
 The list, each Star and its attributes are compared by identity, in bulk: that is many times quicker than a
-pickle. What they lead to and this module cannot look into, such as the arrays, is pickled and hashed.
+pickle. What they lead to and this module cannot look into, such as each Series, is pickled.
 """
 
 from __future__ import annotations
 
 import copyreg
 import gc
+import sys
 from collections import Counter, defaultdict
+from operator import attrgetter, methodcaller
 from typing import Any
 
 from pymw_worker.task_process.elements import Elements, new_by_type
@@ -22,6 +24,8 @@ from pymw.programs.settings import handles
 
 _MUTABLE = (list, dict, set, defaultdict, Counter)
 _IMMUTABLE = (tuple, frozenset)
+_SMALL_ARRAY = 1 << 12  # bytes; a table may have thousands, whose pickles would be slow
+_LAYOUT = attrgetter("shape", "strides", "dtype", "flags.writeable")
 
 
 class MutableValues:
@@ -32,6 +36,7 @@ class MutableValues:
         self._containers: list[Any] = []
         self._classes: set[type] = set()  # those of the containers that `copyreg.pickle` could change
         self._others: list[Any] = []
+        self._small_arrays: list[Any] = []
         seen = set(stand_ins)
         while values:
             groups = new_by_type(values, immutable.WITHOUT_PARTS, seen)
@@ -43,6 +48,10 @@ class MutableValues:
         """Add objects of one type, and return their parts."""
         if kind in _IMMUTABLE:
             return gc.get_referents(*objects)
+        if kind is getattr(sys.modules.get("numpy"), "ndarray", None):
+            for array in objects:
+                (self._small_arrays if _is_small_and_plain(array) else self._others).append(array)
+            return []
         is_plain = kind in _MUTABLE or (
             plain_classes.is_plain(kind) and not any(map(handles.reduced, objects))
         )
@@ -64,15 +73,22 @@ class MutableValues:
         except RuntimeError:  # another thread is adding a key
             return False
 
-    def _digest_now(self) -> bytes | None:
+    def _digest_now(self) -> tuple[object, ...] | None:
         """Return what changes with the contents of the other objects; None if they cannot be pickled."""
-        if not self._others:
-            return b""
-        file = digests.Hash()
+        if not (self._others or self._small_arrays):
+            return ()
+        file = digests.PartlyCopied()
+        file.write(b"".join(map(methodcaller("tobytes"), self._small_arrays)))
+        layouts = list(map(_LAYOUT, self._small_arrays))
         pickler = GraphPickler(file)
         pickler.skip(self._stand_ins)
         digest = file.of(self._others, pickler)
         if digest is None:
             return None
         # Another function of the same name has the same pickle, so the ids of the definitions count too.
-        return digest + repr(list(pickler.definitions)).encode()
+        return digest, file.copies, layouts, list(pickler.definitions)
+
+
+def _is_small_and_plain(array: Any) -> bool:
+    """Return whether an array has a few numbers, whose type cannot change in place."""
+    return bool(array.nbytes <= _SMALL_ARRAY and array.dtype.kind in "biufc" and not array.dtype.metadata)

@@ -44,6 +44,7 @@ _OF_LIBRARIES = {
 }
 _SENT_BY_NAME = (type, types.ModuleType, types.CodeType)
 _WATCHERS = "pymw_worker.task_api.watched_functions"
+_CACHING = ("pandas", "networkx")  # their cached properties only describe or view the object's other state
 _SEQUENCES = (list, set, collections.deque)
 # Python 2.6 has neither.
 _CONTAINERS_WITH_ATTRIBUTES = [getattr(collections, name, None) for name in ("Counter", "OrderedDict")]
@@ -402,7 +403,7 @@ class _Checksum(object):
         if type(reduction) is not tuple:
             return by_identity
         # The callable and a setter of the state say nothing of the contents, and may be new objects.
-        state = tuple([self._counted(kind, each) for each in reduction[2:3]])
+        state = tuple([self._counted(kind, _without_caches(kind, each)) for each in reduction[2:3]])
         return (id, reduction[1]) + state + reduction[3:5]
 
     def _note_if_forgetful(self, obj):
@@ -433,6 +434,19 @@ class _Checksum(object):
             return None, getattr(array, "_mask", None)
         self.size += elements.nbytes // 64
         return binascii.crc32(elements.view("u1")), getattr(array, "_mask", None)
+
+
+def _without_caches(kind, state):
+    """Return an object's state without what its library notes there when the object is only read."""
+    if str(kind.__module__).partition(".")[0] not in _CACHING:
+        return state
+    if type(state) is tuple:
+        parts = [_without_caches(kind, part) for part in state]
+        return tuple([part for part in parts if type(part) is not dict or part])  # pandas omits an empty one
+    if type(state) is not dict:
+        return state
+    names = [name for name in state if not added_attributes.is_cached_property(kind, str(name))]
+    return dict([(name, state[name]) for name in names if name != "_cache"])
 
 
 def can_see_written_pages():

@@ -1,0 +1,56 @@
+"""Tables that are compared often are compared by their memory. bytecode_checks.py does so in each Python."""
+
+import gc
+import pickle
+
+import pandas as pd
+import pytest
+from pymw_worker.task_process import memory_images
+from pymw_worker.task_process.contents import Contents
+
+from tests.master.bytecode_checks import compared_often
+
+
+def test_the_rows_of_an_unchanged_table_are_no_longer_listed(monkeypatch):
+    rows = [{"id": n, "tags": None} for n in range(5000)]
+    listed, get_referents = [], gc.get_referents
+    elements = compared_often(rows)
+    monkeypatch.setattr(gc, "get_referents", lambda *objects: listed.append(0) or get_referents(*objects))
+    monkeypatch.setattr(memory_images.Image, "is_current", lambda _: True)  # other objects may lie between
+    assert all(elements.are_same() for _ in range(20))
+    listed.clear()
+    assert elements.are_same() and not listed
+
+
+def test_other_bytes_with_the_same_elements_are_no_change():
+    rows = [[n] for n in range(1000)]
+    elements = compared_often(rows)
+    for row in rows:
+        row.extend(range(1000))  # this frees the storage that the image has
+        del row[1:]
+    assert all(elements.are_same() for _ in range(20))
+    rows[500][0] = None
+    assert not elements.are_same()
+
+
+def test_only_classes_with_a_known_layout_get_an_image():
+    assert all(map(memory_images.can_show, (list, set, dict)))
+    for base in list, dict, pickle.Pickler, Exception:
+        assert not memory_images.can_show(type("Derived", (base,), {}))
+
+
+@pytest.mark.parametrize(
+    ("statement", "is_change"),
+    [
+        ("table.iloc[1]", False),
+        ("table[table.x > 1]", False),
+        ("table.loc[1, 'day'] = table.day[0]", True),
+        ("table.attrs['_cache'] = 1", True),
+    ],
+)
+def test_what_pandas_caches_while_a_table_is_read_is_no_change(statement, is_change):
+    days = pd.date_range("2000-01-01", periods=3)
+    table = pickle.loads(pickle.dumps(pd.DataFrame({"x": [1, 2, 3], "day": days, "span": days - days[0]})))
+    contents = Contents([("table", table)], (), True)
+    exec(statement, {"table": table})
+    assert bool(contents.changes(())) == is_change

@@ -45,7 +45,8 @@ def read(path: Path, encoding: str, words: Sequence[str], shell: bool) -> Column
     names += [match[1] for match in map(_WITH_FORMAT.fullmatch, names) if match]
     table = table_file.read(path, set(names), encoding)
     rewriter = _Rewriter(table, line, shell)
-    rewritten = [_BRACES.sub(rewriter.replace, word) for word in ([line] if shell else words)]
+    command = [line] if shell else words
+    rewritten = [_BRACES.sub(rewriter.replace, word) for word in command]
     for name in names:
         if " " in name and table.has(name) and name not in rewriter.fields:
             raise ArgumentError(f"your shell has split {{{name}}} into words: put it in quotes")

@@ -7,7 +7,7 @@ import queue
 import re
 import sys
 import threading
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import closing, suppress
 from functools import partial
 from typing import Any
@@ -159,12 +159,7 @@ def _map(options: argparse.Namespace) -> int:
             raise ArgumentError("use either --from or :::, not both")
         columns = map_columns.read(options.table, options.encoding, words, options.shell)
     line = columns.words if columns else words
-    if unknown := next(filter(None, map(_OF_PARALLEL.search, line)), None):
-        raise ArgumentError(f"{unknown[0]} is not supported: use {{}}, {{1}} or, with --from, {{NAME}}")
-    if options.halt and re.match(r"(now|soon|never)(,|$)|\d$", words[0]):
-        raise ArgumentError(f"--halt takes no value such as {words[0]}: it stops at the first failure")
-    if not options.shell:
-        map_shell.check_program(line[0])
+    _check_command(words, line, options)
     program = Command(" ".join(line) if options.shell else line, {}, options.shell, EXACT)
     calls = _rows(columns, options.decimal) if columns else _combinations(sources)
     interface = registry.named(**{"name": "multicore", **chosen(options)})
@@ -188,6 +183,16 @@ def _map(options: argparse.Namespace) -> int:
         submitted = counted(tasks.submitted, "task has", "tasks have")
         command.complain("pymw", f"{tasks.failed:,} of {submitted} failed{halted}")
     return FAULTY if tasks.failed else OK
+
+
+def _check_command(words: Sequence[str], line: Sequence[str], options: argparse.Namespace) -> None:
+    """Raise ArgumentError for habits from GNU parallel and shells. In `line`, columns are fields."""
+    if unknown := next(filter(None, map(_OF_PARALLEL.search, line)), None):
+        raise ArgumentError(f"{unknown[0]} is not supported: use {{}}, {{1}} or, with --from, {{NAME}}")
+    if options.halt and re.match(r"(now|soon|never)(,|$)|\d$", words[0]):
+        raise ArgumentError(f"--halt takes no value such as {words[0]}: it stops at the first failure")
+    if not options.shell:
+        map_shell.check_program(line[0])
 
 
 class _Tasks:

@@ -12,7 +12,7 @@ from __future__ import annotations
 import inspect
 import os
 import textwrap
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from pathlib import Path, PurePosixPath
 
@@ -21,6 +21,7 @@ from pymw_worker.formats import bundle, container
 
 from pymw.files import companions, module_listings, strings
 from pymw.programs.code_bundle import ASKED_DATA, CodeBundle
+from pymw.programs.graph.dependencies import FunctionCode
 from pymw.programs.graph.names import names_of
 from pymw.programs.own_modules import module_origin, named_modules, read_by_import
 from pymw.programs.own_modules.module_origin import Owner
@@ -61,7 +62,7 @@ def templates_in(code: CodeBundle) -> frozenset[str]:
     if code.program is None:  # `pymw retry` has only a pickle
         return templates if code.form == bundle.SOURCE else templates | code.mentions
     values = set(strings.in_values(strings.values_of(code), with_code=False))
-    without_source = [each.code for each in code.program.snapshot.reached.codes if not _source_of(each.code)]
+    without_source = [each.code for each in _reached_codes(code) if not _source_of(each.code)]
     return templates | values | set(strings.in_values(without_source))
 
 
@@ -69,7 +70,7 @@ def lists_only_modules(code: CodeBundle) -> bool:
     """Return whether the code that a task can run lists directories, but only to find modules."""
     if code.program is None and code.form != bundle.SOURCE:  # `pymw retry` has only a pickle
         return False
-    for reached in code.program.snapshot.reached.codes if code.program else ():
+    for reached in _reached_codes(code):
         may_list = not module_listings.LISTING.isdisjoint(names_of(reached.code).all)
         if may_list and reached.module not in code.modules and not _source_of(reached.code):
             return False
@@ -112,9 +113,14 @@ def _sources(code: CodeBundle) -> Iterator[bytes]:
         yield bytes(contents.function())
     for path in _importable(code).values():
         yield bytes(contents.module(path))
-    for reached in code.program.snapshot.reached.codes if code.program else ():
+    for reached in _reached_codes(code):
         if reached.module not in code.modules:
             yield _source_of(reached.code)
+
+
+def _reached_codes(code: CodeBundle) -> Iterable[FunctionCode]:
+    """Return the program's functions that a task can run; none if the bundle has come without its program."""
+    return code.program.snapshot.reached.codes if code.program else ()
 
 
 def _source_of(code: object) -> bytes:

@@ -117,7 +117,9 @@ def take_back(database: Database, versions: Iterable[Version], release: Release,
     `since`, the unix time of the last setup: earlier ones still compute the jobs of earlier programs.
     """
     ids = [version.id for version in versions if version.release < release and version.created > since]
-    for result, workunit in database.rows(_IN_PROGRESS, (ids,)) if ids else []:
+    if not ids:
+        return
+    for result, workunit in database.rows(_IN_PROGRESS, (ids,)):
         with database.transaction():
             if database.change(_TAKE_BACK, (result,)):
                 database.change(_SEND_AGAIN, (ids, workunit))

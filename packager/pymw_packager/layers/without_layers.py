@@ -33,24 +33,14 @@ class Remedy:
         obstacle, can_pass = self._obstacle(target)
         if not can_pass:
             return obstacle
-        own = _versions(wanted)
         command, is_for_one = self._command_for(target)
-        # A new app version has only what its command names, and other programs need the present packages.
-        rebuilt = [target] if is_for_one else self.targets
-        present = {name: version for each in rebuilt for name, version in each.packages.items()}
-        requests = {name: f"{name}=={own.get(name) or version}" for name, version in present.items()}
-        words = ["--python-version", self.minor]
-        if wanted.statement:
-            words += ["--requirement", str(wanted.statement.file)]
-            requests = {name: request for name, request in requests.items() if name not in own}
-        else:
-            requests |= {name: _request(wanted, name) for name in (*wanted.imported, *wanted.optional)}
-        for name, requirement in wanted.named.items():
-            is_plain = name in wanted.installed and not (requirement.specifier or requirement.extras)
-            requests[name] = _request(wanted, name) if is_plain else str(requirement)
+        requests = _requests(wanted, [target] if is_for_one else self.targets)
         if is_for_one and _takes_debians(target):  # with a version, Debian's would not do
             compiled = [name for name in requests if _may_be_compiled(wanted, name)]
             requests |= {name: name for name in compiled if " @ " not in requests[name]}
+        words = ["--python-version", self.minor]
+        if wanted.statement:
+            words += ["--requirement", str(wanted.statement.file)]
         if requests:
             words += ["--package", *sorted(requests.values())]
         return without_passwords(f"{obstacle}. To build them in: {command} {shlex.join(words)}")
@@ -100,6 +90,22 @@ class Remedy:
                 "install them in their own Python"
             ), False
         return f". {offer.lack(target.platform, self.minor)}", unpinned.may_exist(target.platform, self.minor)
+
+
+def _requests(wanted: Wanted, rebuilt: Sequence[Target]) -> dict[str, str]:
+    """Return the values of `--package` for building these app versions again, by their packages' names."""
+    own = _versions(wanted)
+    # A new app version has only what its command names, and other programs need the present packages.
+    present = {name: version for each in rebuilt for name, version in each.packages.items()}
+    requests = {name: f"{name}=={own.get(name) or version}" for name, version in present.items()}
+    if wanted.statement:  # its file names the task's own packages
+        requests = {name: request for name, request in requests.items() if name not in own}
+    else:
+        requests |= {name: _request(wanted, name) for name in (*wanted.imported, *wanted.optional)}
+    for name, requirement in wanted.named.items():
+        is_plain = name in wanted.installed and not (requirement.specifier or requirement.extras)
+        requests[name] = _request(wanted, name) if is_plain else str(requirement)
+    return requests
 
 
 def _takes_debians(target: Target) -> bool:

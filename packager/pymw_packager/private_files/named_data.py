@@ -26,6 +26,8 @@ _CODE = re.compile(
 _OPEN = re.compile(rf"[*?{UNKNOWN}]|\[.+\]")
 _SUFFIX = re.compile(r"\.[A-Za-z0-9]+\Z")
 
+_Parts = tuple[str, ...]  # of a path
+
 
 def is_code(name: str) -> bool:
     """Return whether a file is a module, a compiled library or a package's metadata. These always travel."""
@@ -52,16 +54,28 @@ def unnamed(names: Iterable[str], templates: Set[str]) -> set[str]:
     file_names = {parts[-1] for parts in remaining}
     for template in templates:
         is_anchored, wanted = _parts_of(template)
-        if not wanted or not (wanted[-1] in file_names or _OPEN.search(wanted[-1])):
+        if not wanted:
             continue
-        is_exact = wanted[-1] in file_names
-        if is_exact or _is_pattern(wanted, is_anchored):
-            starts = folders if is_anchored and not is_exact else None
-            remaining -= {parts for parts in remaining if _matches(parts, wanted, starts)}
-        elif is_anchored and wanted[-1].startswith(UNKNOWN) and _SUFFIX.search(wanted[-1]):
-            named = {word + wanted[-1].lstrip(UNKNOWN) for word in words}
-            remaining -= {parts for parts in remaining if parts[-1] in named}
+        if wanted[-1] in file_names:
+            remaining -= _matching(remaining, wanted, None)
+        elif _OPEN.search(wanted[-1]) and _is_pattern(wanted, is_anchored):
+            remaining -= _matching(remaining, wanted, folders if is_anchored else None)
+        elif is_anchored:
+            remaining -= _completed_by_words(remaining, wanted[-1], words)
     return {"/".join(parts) for parts in remaining}
+
+
+def _matching(files: Set[_Parts], wanted: list[str], starts: Set[_Parts] | None) -> set[_Parts]:
+    return {parts for parts in files if _matches(parts, wanted, starts)}
+
+
+def _completed_by_words(files: Set[_Parts], name: str, words: Set[str]) -> set[_Parts]:
+    """Return the files that a name such as f"{name}.json" stands for, with a word as its beginning."""
+    if not (name.startswith(UNKNOWN) and _SUFFIX.search(name)):
+        return set()
+    ending = name.lstrip(UNKNOWN)
+    named = {word + ending for word in words}
+    return {parts for parts in files if parts[-1] in named}
 
 
 def _parts_of(template: str) -> tuple[bool, list[str]]:
@@ -83,7 +97,7 @@ def _is_pattern(parts: list[str], is_anchored: bool) -> bool:
     return (has_beginning and (has_suffix or is_anchored)) or (has_folder and has_suffix)
 
 
-def _matches(parts: tuple[str, ...], wanted: list[str], starts: Set[tuple[str, ...]] | None) -> bool:
+def _matches(parts: _Parts, wanted: list[str], starts: Set[_Parts] | None) -> bool:
     """Return whether a file's path ends with a pattern, which must begin in one of `starts` if given."""
     if starts is None and "**" not in wanted:  # the code may spell out more than the package's own folders
         wanted = wanted[-len(parts) :]

@@ -157,21 +157,32 @@ class _Paths:
             return self._joined("/", [receiver, *call.args])
         if name in self._defined or not call.args:
             return [HERE] if name == "files" else self.of(name)
-        first = call.args[0]
         if name == "dirname":
-            return self._above(first)
-        if receiver and name == "rglob":
-            return self._joined("/**/", [receiver, first])
-        if receiver and name == "with_name":
-            return map("/".join, itertools.product(self._above(receiver) or [UNKNOWN], self.of(first)))
-        if receiver and name == "with_suffix":
-            paths = [f"{HERE}/{UNKNOWN}" if path == HERE else path for path in self.of(receiver)]
-            return [posixpath.splitext(path)[0] + suffix for path in paths for suffix in self.of(first)]
-        if _OF_RESOURCES.fullmatch(name) and (name == "files" or len(call.args) > 1):
-            folders = ["/".join([HERE, *package.split(".")[1:]]) for package in self.of(first)]
-            inside = self._joined("/", call.args[1:]) if call.args[1:] else [""]
-            return [f"{folder}/{path}".rstrip("/") for folder in folders for path in inside]
+            return self._above(call.args[0])
+        if _OF_RESOURCES.fullmatch(name):
+            return self._of_resource(name, call.args)
+        return self._of_method(receiver, name, call.args[0]) if receiver else []
+
+    def _of_method(self, path: ast.expr, name: str, argument: ast.expr) -> Iterable[str]:
+        """Evaluate `path.name(argument)` for the methods of pathlib that don't just join."""
+        if name == "rglob":
+            return self._joined("/**/", [path, argument])
+        if name == "with_name":
+            folders = self._above(path) or [UNKNOWN]
+            return map("/".join, itertools.product(folders, self.of(argument)))
+        if name == "with_suffix":
+            files = [f"{HERE}/{UNKNOWN}" if file == HERE else file for file in self.of(path)]
+            return [posixpath.splitext(file)[0] + suffix for file in files for suffix in self.of(argument)]
         return []
+
+    def _of_resource(self, function: str, arguments: list[ast.expr]) -> Iterable[str]:
+        """Evaluate a call such as `pkgutil.get_data("lab.tables", "a.csv")` or `resources.files("lab")`."""
+        package, *parts = arguments
+        if function != "files" and not parts:
+            return []
+        folders = ["/".join([HERE, *name.split(".")[1:]]) for name in self.of(package)]
+        inside = self._joined("/", parts) if parts else [""]
+        return [f"{folder}/{path}".rstrip("/") for folder in folders for path in inside]
 
     def _above(self, node: ast.expr) -> list[str]:
         return [posixpath.dirname(path) or HERE for path in self.of(node) if path.startswith(HERE)]

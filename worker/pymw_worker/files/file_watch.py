@@ -228,9 +228,7 @@ class Watch(object):
         """Note a use that may fail the task."""
         is_inside = not (name.startswith(("~/", "../")) or is_absolute(name))
         if is_inside and is_found and use in (ANEW, APPENDED, UPDATED):
-            import_writes.note_opening(name, use == ANEW, _is_from_import)
-            is_late_import = self.evidence.has_begun and _is_from_import()
-            self.evidence.note_written(name, is_late_import or _asker()[0].split(".")[0] == "logging")
+            self._note_writing(use, name)
         elif is_found and use == _READ and is_absolute(name):  # it has waited for this file
             self.evidence.note_found(name)
         # These create a file that is missing, and then read it.
@@ -239,15 +237,24 @@ class Watch(object):
         is_lookup = use in (_READ, _ASK, _LIST, UPDATED)
         is_missed = is_new and (has_begun_anew or is_claimed or (is_lookup and not is_found))
         if is_missed or (is_lookup and self.evidence.is_substitute(name)):
-            is_only_test = use in (_ASK, _LIST)
-            if name not in self._removed and self._counts(name, is_only_test):
-                # Libraries test for a file before they overwrite it, and calls wait for absolute paths.
-                is_own_test = (
-                    lookup_purpose.CAN_READ_CODE and self._is_from_program() and not is_absolute(name)
-                )
-                self.evidence.note_missed(name, is_own_test or not is_only_test)
+            self._note_miss(use, name)
         elif use == _LIST and is_inside and not (self._has_searched and _is_from_glob()):
             self._note_search(posixpath.normpath(escaped(name) + "/*"))
+
+    def _note_writing(self, use, name):
+        """Note that the task has opened a file in its folder for writing."""
+        import_writes.note_opening(name, use == ANEW, _is_from_import)
+        is_late_import = self.evidence.has_begun and _is_from_import()
+        self.evidence.note_written(name, is_late_import or _asker()[0].split(".")[0] == "logging")
+
+    def _note_miss(self, use, name):
+        """Note that the task has looked for a file, and has not got the program's."""
+        is_only_test = use in (_ASK, _LIST)
+        if name in self._removed or not self._counts(name, is_only_test):
+            return
+        # Libraries test for a file before they overwrite it, and calls wait for absolute paths.
+        is_own_test = lookup_purpose.CAN_READ_CODE and self._is_from_program() and not is_absolute(name)
+        self.evidence.note_missed(name, is_own_test or not is_only_test)
 
     def _note_search(self, pattern):
         if self._counts(pattern, True) and _asker()[0] not in ("shutil", "pkgutil"):

@@ -56,13 +56,20 @@ def fetch(backend: Backend, jobs: Mapping[str, WantedJob]) -> Iterator[tuple[str
         parts = Parts()
         if name in with_parts:
             part_reader.read(backend, {name: parts})
-        positions = {position for position in wanted.positions if position is not None}
-        calls = call_endings.delivered(parts, positions, read)
-        if job is not None and job.result is not None:
-            missing = positions.difference(call.position for call in calls)
-            calls += _in_result(ending_of(job, wanted.limit, read), parts, missing, read)
-        ends = call_endings.endings_of(parts, calls)
-        yield name, {position: end for position, end in ends if not (end.is_killed or end.is_provisional)}
+        yield name, _of_group(job, parts, wanted, read)
+
+
+def _of_group(
+    job: FinishedJob | None, parts: Parts, wanted: WantedJob, read: Reader
+) -> dict[int | None, Ending]:
+    """Return how the calls of a job with several have ended. `job` is None while that job still runs."""
+    positions = {position for position in wanted.positions if position is not None}
+    calls = call_endings.delivered(parts, positions, read)
+    if job is not None and job.result is not None:
+        missing = positions.difference(call.position for call in calls)
+        calls += _in_result(ending_of(job, wanted.limit, read), parts, missing, read)
+    ends = call_endings.endings_of(parts, calls)
+    return {position: end for position, end in ends if not (end.is_killed or end.is_provisional)}
 
 
 def _of_job(job: FinishedJob, wanted: WantedJob, read: Reader) -> Ending | None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import os
 import signal
 import subprocess
@@ -127,6 +128,11 @@ def test_processes_that_die_at_once_end_the_tasks(monkeypatch: pytest.MonkeyPatc
         error = master.submit(os.getpid).exception(SOON)
         assert isinstance(error, errors.InterfaceError)
         assert "exit status 9" in str(error)
+
+
+def test_a_process_collects_garbage_once_it_has_started() -> None:
+    with pymw.Master(MulticoreInterface(1)) as master:
+        assert master.submit(gc.isenabled).result(SOON)
 
 
 def test_another_python_is_refused() -> None:

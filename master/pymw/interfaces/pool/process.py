@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import faulthandler
+import gc
 import importlib
 import multiprocessing
 import os
@@ -28,9 +29,9 @@ from pymw.programs.large_data import shared_memory
 from pymw.programs.own_modules import import_hook
 
 # Import only built-in modules before sys.path is the program's own: the current folder may contain an
-# unrelated random.py.
+# unrelated random.py. These imports make no garbage, so the collector rests until `boot`.
 BOOT = (
-    "import sys,marshal;setup=marshal.load(sys.stdin.buffer);sys.path[:]=setup['path'];"
+    "import gc,sys,marshal;gc.disable();setup=marshal.load(sys.stdin.buffer);sys.path[:]=setup['path'];"
     "from pymw.interfaces.pool import process;process.boot(setup)"
 )
 
@@ -39,7 +40,10 @@ _kept: list[IO[bytes]] = []  # must stay open
 
 def boot(setup: dict[str, Any]) -> None:
     """Start in a new interpreter."""
-    for name in ("sys", "marshal", "setup", "process"):  # set by BOOT, in the module that tasks see as theirs
+    gc.freeze()
+    gc.unfreeze()  # now the modules are in the oldest generation, without having been looked through
+    gc.enable()
+    for name in ("gc", "sys", "marshal", "setup", "process"):  # set by BOOT, in the module that tasks see
         vars(sys.modules["__main__"]).pop(name, None)
     main(setup)
 

@@ -62,6 +62,14 @@ def moved_parameters(name: str, version: int) -> str:
     )
 
 
+def other_round(name: str) -> str:
+    """Return why a call gets none of the values of equal calls."""
+    return visible(
+        f"adopting no values of {name} for some calls: equal calls have read different inputs, and none that "
+        "has finished has read the present ones"
+    )
+
+
 def nothing_adopted(name: str) -> str:
     """Return the last line about a declaration that has had no effect."""
     return visible(f"{name} has adopted no values: the run had none for the calls that were missing")

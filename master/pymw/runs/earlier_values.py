@@ -7,9 +7,9 @@ computed it. The original stays for the version that it belongs to.
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Container, Iterator
 from functools import lru_cache
-from itertools import pairwise
+from itertools import chain, pairwise
 from typing import Any, NamedTuple
 
 from pymw import results
@@ -27,12 +27,13 @@ _CHUNKS_IN_MEMORY = 2
 
 
 class Source(NamedTuple):
-    """Where a run has a call's value.
+    """Where a run has a call.
 
     Attributes:
         function: The id of the task's row in `functions`.
         position: That of the call in a chunk; None if the task is not a chunk.
         in_list: The same for a batch of joblib, whose value is a list.
+        has_value: False if it has failed, or is unfinished.
     """
 
     task: int
@@ -40,9 +41,16 @@ class Source(NamedTuple):
     version: int
     position: int | None
     in_list: int | None
+    has_value: bool
 
 
 Sources = dict[bytes, list[Source]]  # by the digest of their call; equal calls are separate tasks
+
+
+def in_order(sources: list[Source]) -> list[Source]:
+    """Leave out the failed calls that may be one of the others, made with another chunksize."""
+    rows = {source.function for source in sources if source.has_value and source.position is None}
+    return [source for source in sources if source.has_value or source.function in rows]
 
 
 class EarlierValues:
@@ -53,7 +61,8 @@ class EarlierValues:
     ) -> None:
         """Only the tasks count that the run has now."""
         self._store, self._versions, self._family, self._reader = kept, versions, family, reader
-        self._tasks = kept.finished_by_function()
+        self._tasks = kept.tasks_by_function()
+        self._finished = {function: set(tasks) for function, tasks in kept.finished_by_function().items()}
         self._programs = kept.programs_with_files()
         self._of_versions: dict[Version, Sources] = {}
         self._undescribed: list[Sources] | None = None
@@ -61,10 +70,10 @@ class EarlierValues:
 
     def has_any(self, version: Version) -> bool:
         """Return whether a version has finished tasks."""
-        return any(row.function in self._tasks for row in version.all_rows())
+        return any(row.function in self._finished for row in version.all_rows())
 
     def of_version(self, version: Version) -> Sources:
-        """Return the values of a version."""
+        """Return the calls of a version."""
         if version not in self._of_versions:
             sources = self._of_versions[version] = defaultdict(list)
             for row in version.all_rows():
@@ -76,7 +85,7 @@ class EarlierValues:
 
     def _of_newest_files(self, sources: list[Source]) -> list[Source]:
         """Return those of the last start: earlier ones have made the call with other versions of files."""
-        last = max(self._programs.get(source.task, 0) for source in sources)
+        last = max((self._programs.get(source.task, 0) for source in sources if source.has_value), default=0)
         return [source for source in sources if self._programs.get(source.task, 0) == last]
 
     def of_undescribed(self) -> list[Sources]:
@@ -95,7 +104,9 @@ class EarlierValues:
             for digest, source in self._of_row(function, self._versions.position(function), None):
                 sources[digest].append(source)
                 is_chunk = source.position is not None
-            if sources or function not in of_joblib:
+            sources.update({digest: in_order(each) for digest, each in sources.items()})
+            has_values = any(source.has_value for source in chain.from_iterable(sources.values()))
+            if has_values or function not in of_joblib:
                 found[function] = sources
                 forms[is_chunk].append(last_uses[function])
         # Rows that one start has used side by side may differ in a variable, or be different lambdas.
@@ -105,22 +116,22 @@ class EarlierValues:
 
     def _of_row(self, function: int, version: int, row: Traits | None) -> Iterator[tuple[bytes, Source]]:
         bound = (row.args, row.keywords) if row else ([], {})
-        for task in self._tasks.get(function, ()):
+        finished = self._finished.get(function, ())
+        for task in self._tasks[function] if finished else ():
             data = self._store.arguments(task)
             try:
                 arguments = SavedArguments(data, row.makes_calls if row else None)
                 calls = list(arguments.calls())
             except Exception:  # for example, the program no longer has one of their classes
                 continue
-            positions = self._returned(task, len(calls)) if arguments.is_chunk else range(len(calls))
-            for position in positions:
-                call = calls[position]
+            with_values: Container[int] = ()
+            if task in finished:
+                with_values = self._returned(task, len(calls)) if arguments.is_chunk else range(len(calls))
+            for position, call in enumerate(calls):
                 if self._is_of(row, call) and (digest := call_digests.of(call, *bound)):
                     in_chunk = position if arguments.is_chunk else None
-                    yield (
-                        digest,
-                        Source(task, function, version, in_chunk, position if arguments.is_batch else None),
-                    )
+                    in_list = position if arguments.is_batch else None
+                    yield digest, Source(task, function, version, in_chunk, in_list, position in with_values)
 
     def _is_of(self, row: Traits | None, call: Call) -> bool:
         """Return whether a call is one of this family, and of this row's function: joblib mixes them."""
@@ -132,13 +143,13 @@ class EarlierValues:
             return True
         return row is not None and row.own_code == traits.of_own_code(call.function.function)
 
-    def _returned(self, task: int, count: int) -> list[int]:
+    def _returned(self, task: int, count: int) -> set[int]:
         """Return the positions of the calls in a chunk that have returned a value."""
         value, end = self._value_of(task), self._store.ending(task)
         if end is None or not several_calls.is_result(value, count):
-            return []
+            return set()
         wrong = wrong_values.wrong_calls(end, count) if log_facts.WRONG_CALLS in end.facts else ()
-        return [each for each in range(len(value[0])) if each not in value[1] and each not in wrong]
+        return {each for each in range(len(value[0])) if each not in value[1] and each not in wrong}
 
     def _read(self, task: int) -> Any:
         """Return the value of a task, read as its origin demands; None if that is impossible."""

@@ -20,6 +20,7 @@ from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.graph.call_arguments import has_only_atoms
 from pymw.runs import call_digests, change_lines, row_traits, store, task_keys
 from pymw.runs.adoption import Adoption, NewTask
+from pymw.runs.adoption import Services as AdoptionServices
 from pymw.runs.declarations import Declarations
 from pymw.runs.earlier_calls import EarlierCalls
 from pymw.runs.earlier_values import EarlierValues
@@ -45,12 +46,11 @@ class Submitted(NamedTuple):
 
 
 class Services(NamedTuple):
-    """What the dispatcher does for Edits; Adoption explains `new_number` and `renew`."""
+    """What the dispatcher does for Edits."""
 
     find: Callable[[TaskRecord], StoredTask | None]
     reader: Callable[[Ending], results.Reader]
-    new_number: Callable[[], int]
-    renew: Callable[[Task, Ending], None]
+    for_adoption: AdoptionServices
 
 
 class _Predecessor(NamedTuple):
@@ -138,11 +138,11 @@ class Edits:
             if key in self._uses and not is_declared:
                 return self._uses[key]
             row, version = self._described(new, wrapped, is_joblib)
-            if is_declared:
-                self._begin_adoption(family, version, declaration)
             is_interactive = hasattr(sys, "ps1") or terminal.ipython_shell() is not None
             is_edited_live = is_interactive or self._declarations.has_new  # some notebooks have no shell
-            self._recorder.write(*family.note_use(version, is_edited_live, wrapped.is_anonymous))
+            if is_declared:
+                self._begin_adoption(family, version, declaration, is_edited_live)
+            self._recorder.write(*family.note_use(version, is_edited_live, wrapped))
             use = _Use(row, family, version, [])
             use.predecessors = self._predecessors(use, new.bundle.entry)
             if (adoption := self._adoption_of(use)) and not is_interactive:
@@ -160,13 +160,13 @@ class Edits:
         assert found is not None
         return found
 
-    def _begin_adoption(self, family: Family, version: Version, declaration: object) -> None:
+    def _begin_adoption(self, family: Family, version: Version, declaration: object, is_live: bool) -> None:
         self._end_adoption(family)
         family.first = None  # what a notebook has called before is now an earlier version
         self._explained.discard(family)
         services = self._services
         values = EarlierValues(self._store, self._versions, family, services.reader)
-        adoption = Adoption(self._store, family, version, values, services.new_number, services.renew)
+        adoption = Adoption(self._store, family, version, values, services.for_adoption, is_live)
         self._adoptions[family] = declaration, adoption
 
     def _adoption_of(self, use: _Use) -> Adoption | None:
@@ -279,10 +279,7 @@ class Edits:
             self._explain(use, [change])
             return False
         with self._lock:
-            self._services.renew(task, end)
-            self._store.replace_log(task.record.number, end)
-            adoption.count_kept(end, use.version, change, task.chunk.calls if task.chunk else 1)
-        return True
+            return adoption.keep(task, end, use.version, change)
 
     # Adopting.
 
@@ -290,6 +287,7 @@ class Edits:
         task = new.task
         stored = self._services.find(task.record)
         names_files = bool(new.call.files) or call_digests.FILES_KEYWORD in new.kwargs
+        files = row_traits.of_files(task, new.kwargs) if names_files else {}
         with self._lock:
             has_doubts = any(
                 not other.can_be_adopted or change_lines.UNKNOWN in other.changes
@@ -299,7 +297,7 @@ class Edits:
             if is_unclear and use.family not in self._explained:
                 self._explained.add(use.family)
                 log.warning("%s", change_lines.unclear(use.family.name))
-            if adoption.offer(NewTask(task, use.row, use.version, stored, names_files)):
+            if adoption.offer(NewTask(task, use.row, use.version, stored, names_files, files)):
                 self._store.split_chunk(task.record.key)
                 self._split_chunks.add(task.record.key)
                 raise ChunkRefused

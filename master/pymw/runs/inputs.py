@@ -14,7 +14,7 @@ from __future__ import annotations
 import json
 import secrets
 import time
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Container, Iterable, Iterator
 from contextlib import suppress
 from functools import lru_cache
 from typing import NamedTuple
@@ -45,6 +45,9 @@ _READ = (input_list.FILE, input_list.CONSUMED)
 _NO_FILES = (input_list.VARIABLE, input_list.WROTE, input_list.HOLDER)
 _OF_HOLDER = f'[["{input_list.HOLDER}"'
 _SALT = "salt of variables"
+_VARIABLE = "$"  # before its name in States
+
+States = frozenset[tuple[str, str]]  # the name of each input, and what a call has found there
 
 
 class ChangedInput(NamedTuple):
@@ -245,9 +248,7 @@ class Inputs:
                 continue
             names = entry.names_after_move(folder, here) if entry.name else [""]
             verdict = self._disk.verdict(entry, names)
-            if verdict is Verdict.SAME:
-                continue
-            if entry.kind in _READ and self._passed.has_had(record, entry, names[0], end.finished or 0.0):
+            if verdict is Verdict.SAME or self._was_passed(record, entry, names, end):
                 continue
             shown = _shown(names[-1], here)
             if verdict is Verdict.CHANGED:
@@ -256,6 +257,43 @@ class Inputs:
                 )
             missing = missing or shown
         return _Comparison(None, missing)
+
+    def _was_passed(self, record: TaskRecord, entry: Entry, names: list[str], end: Ending) -> bool:
+        """Return whether a saved call has read what the last saved one would have left in a scratch file."""
+        return entry.kind in _READ and self._passed.has_had(record, entry, names[0], end.finished or 0.0)
+
+    def _files_in(self, saved: _Saved) -> Iterator[Entry]:
+        for line in saved.lines:
+            yield from (entry for entry in _entries_in(self._block_of(line)) if entry.kind not in _NO_FILES)
+
+    def states_in(self, end: Ending) -> States:
+        """Return what a saved call has read."""
+        if (saved := _saved_in(end)) is None:
+            return frozenset()
+        variables = {(_VARIABLE + name, digest) for name, digest in saved.variables.items()}
+        files = {
+            (entry.name, f"{entry.kind} {entry.state or entry.detail}") for entry in self._files_in(saved)
+        }
+        return frozenset(variables | files)
+
+    def verdict_on(self, task: Task, end: Ending, names: Container[str]) -> Verdict:
+        """Return what has become of the inputs with these names in `states_in`."""
+        if (saved := _saved_in(end)) is None:
+            return Verdict.SAME
+        record, now, verdict = task.record, task.record.surroundings, Verdict.SAME
+        for name, digest in saved.variables.items():
+            if _VARIABLE + name in names and now.digest_of(name) != digest:
+                return Verdict.CHANGED
+        for entry in self._files_in(saved):
+            paths = entry.names_after_move(saved.folder, now.folder) if entry.name else [""]
+            if entry.name not in names or self._was_passed(record, entry, paths, end):
+                continue
+            of_entry = self._disk.verdict(entry, paths)
+            if of_entry is Verdict.CHANGED or self._passed.is_of_other_round(record, entry, paths[0]):
+                return Verdict.CHANGED
+            if of_entry is Verdict.MISSING:
+                verdict = of_entry
+        return verdict
 
     def accept(self, task: Task, end: Ending) -> None:
         """Note that a saved value is used, after `change_of`."""
@@ -280,12 +318,16 @@ class Inputs:
         blocks = []
         for line in saved.lines:
             entries = [entry for entry in _entries_in(self._block_of(line)) if entry.name]
-            renewed = [
-                self._disk.renewed(each, each.names_after_move(saved.folder, now.folder)) for each in entries
-            ]
+            renewed = [self._renewed(entry, saved.folder, task.record, end) for entry in entries]
             blocks += input_list.write([entry for entry in renewed if entry is not None])
         variables = {name: now.digest_of(name) for name in saved.variables}
         end.facts = {**end.facts, log_facts.INPUTS: self._fact(now.folder, variables, blocks)}
+
+    def _renewed(self, entry: Entry, folder: str, record: TaskRecord, end: Ending) -> Entry | None:
+        names = entry.names_after_move(folder, record.surroundings.folder)
+        if self._was_passed(record, entry, names, end):  # the disk has the last round's contents
+            return entry._replace(name=names[0])
+        return self._disk.renewed(entry, names)
 
     def remove_unused(self) -> None:
         """Remove the blocks of values that were computed again, when all tasks have ended."""

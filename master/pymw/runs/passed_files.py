@@ -102,6 +102,13 @@ class PassedFiles:
             self._write(_row_of(path, record), _SCRATCH)
         return self._read(_row_of(path, record)) == _SCRATCH
 
+    def is_of_other_round(self, record: TaskRecord, entry: Entry, path: str) -> bool:
+        """Return whether this program's calls would have left something else than a saved call has read."""
+        writing = self._last.get(path)
+        if writing is None or writing.stamp != _stamp(path) or writing.has_left(entry):
+            return False
+        return self._read(_row_of(path, record)) == _SCRATCH
+
     def _read(self, row: str) -> str:
         if (text := self._texts.get(row)) is not None:
             return text

@@ -12,7 +12,7 @@ from pymw.programs import joblib_batches
 from pymw.programs.changes import traits
 from pymw.programs.changes.traits import Wrapped
 from pymw.programs.code_bundle import CodeBundle
-from pymw.runs import call_digests, unkeyed
+from pymw.runs import call_digests, change_lines, unkeyed
 from pymw.runs.versions import OPTION, Parts, Traits
 from pymw.tasks.options import Options
 
@@ -62,11 +62,11 @@ def of(task: Task, bundle: CodeBundle, wrapped: Wrapped, is_joblib: bool, interf
 
 
 def of_files(task: Task, kwargs: Mapping[str, Any]) -> Parts:
-    """Return digests of the files that a call names; none if these are too many to save for each call."""
+    """Return digests of the files that a call names; one for all if these are too many for each call."""
     of_command = kwargs.get(call_digests.FILES_KEYWORD)
     groups = [*task.file_digests, of_command if type(of_command) is dict else {}]
     if sum(map(len, groups)) > _MOST_FILES:
-        return {}
+        return {change_lines.NAMED_FILE: traits.of_argument([dict(group) for group in groups])[:16]}
     files = chain.from_iterable(group.items() for group in groups)
     return {traits.FILE + name: traits.of_argument(contents)[:16] for name, contents in files}
 

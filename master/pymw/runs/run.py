@@ -41,6 +41,7 @@ from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.large_data import blobs
 from pymw.programs.user_function import PackedCall
 from pymw.runs import (
+    adoption,
     descriptions,
     earlier_keys,
     live_account,
@@ -126,7 +127,8 @@ class RunDispatcher(Dispatcher):
             self._collected = Collected(self._store)
             self._inputs = Inputs(self._store, self._recorder)
             self._whole_storages = earlier_keys.WholeStorages(self._store)
-            services = Services(self._find, self.reader, self._new_number, self._renew)
+            for_adoption = adoption.Services(self._inputs, self._new_number, self._renew)
+            services = Services(self._find, self.reader, for_adoption)
             self._edits = Edits(self._store, self._recorder, interface, services, self.is_program)
             super().__init__(interface, match, files)
             self.checkpoints = checkpoints

@@ -498,6 +498,13 @@ class Store:
             tasks.setdefault(function, []).append(number)
         return tasks
 
+    def tasks_by_function(self) -> dict[int, list[int]]:
+        """Return the same for all tasks. Raises RunError."""
+        tasks: dict[int, list[int]] = {}
+        for function, number in self._rows("SELECT function, number FROM tasks ORDER BY number"):
+            tasks.setdefault(function, []).append(number)
+        return tasks
+
     def arguments(self, number: int) -> bytes:
         """Return the pickle of a task's arguments; b"" if the task is gone. Raises RunError."""
         rows = self._rows("SELECT arguments FROM tasks WHERE number = ?", number)
@@ -547,6 +554,11 @@ class Store:
             WHERE call = ? AND program < ? AND state = {FINISHED} ORDER BY program DESC LIMIT 1"""
         rows = self._rows(query, call, self.program)
         return json.loads(rows[0][0]) if rows else None
+
+    def named_files(self, number: int) -> dict[str, str]:
+        """Return the digests of the files that a task names, by their labels. Raises RunError."""
+        rows = self._rows("SELECT files FROM with_files JOIN tasks ON key = task WHERE number = ?", number)
+        return json.loads(rows[0][0]) if rows else {}
 
     def programs_with_files(self) -> dict[int, int]:
         """Return the last program of each task that names files, by the task's number. Raises RunError."""

@@ -18,9 +18,12 @@ import sqlite3
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
+from pathlib import Path
+from types import FunctionType
 from typing import NamedTuple
+from weakref import WeakKeyDictionary
 
-from pymw.programs.changes.traits import FILE, OWN_CODE, SETTING, VARIABLE
+from pymw.programs.changes.traits import FILE, OWN_CODE, SETTING, VARIABLE, Wrapped
 from pymw.runs import store
 from pymw.runs.store import Change, Store
 
@@ -34,6 +37,9 @@ _COUNT_IF_MISSING = (SETTING, FILE, OPTION)
 
 Parts = dict[str, str]
 Rows = list[tuple[Change, store.Row]]
+
+# What a function had at its first call, by the run's folder: a loop may open a master in each round.
+_first_parts: WeakKeyDictionary[FunctionType, dict[Path, Parts]] = WeakKeyDictionary()
 
 
 class Traits(NamedTuple):
@@ -114,7 +120,8 @@ class Family:
         first: The first version that this start has called.
     """
 
-    def __init__(self, name: str, full_name: str, distinguishing: Iterable[str]) -> None:
+    def __init__(self, name: str, full_name: str, distinguishing: Iterable[str], run: Path) -> None:
+        self._run = run
         self.name, self.full_name = name, full_name
         self.versions: dict[int, Version] = {}
         self.distinguishing = frozenset(distinguishing)
@@ -145,16 +152,19 @@ class Family:
     def _variant(self, parts: Parts) -> tuple[str | None, ...]:
         return tuple(map(parts.get, sorted(self.distinguishing)))
 
-    def note_use(self, version: Version, is_interactive: bool, is_anonymous: bool) -> Rows:
+    def note_use(self, version: Version, is_interactive: bool, wrapped: Wrapped) -> Rows:
         """Note that this start calls a version; return the rows that save what this shows."""
         version.is_in_use = True
         self.first = self.first or version
         labels = set(differences(self.first.parts, version.parts))
         if is_interactive:  # people edit code between two cells of a notebook
-            is_lambda = is_anonymous and self.name == "<lambda>"
+            is_lambda = wrapped.is_anonymous and self.name == "<lambda>"
             labels = {
                 each for each in labels if each.startswith(VARIABLE) or (is_lambda and each == OWN_CODE)
             }
+        elif type(wrapped.function) is FunctionType:
+            first = _first_parts.setdefault(wrapped.function, {}).setdefault(self._run, version.parts)
+            labels.update(each for each in differences(first, version.parts) if each.startswith(VARIABLE))
         if labels <= self.distinguishing:
             return []
         self.distinguishing |= labels
@@ -198,7 +208,7 @@ class Versions:
         """Return the family of a wrapped function; a new one is empty."""
         if full_name not in self._families:
             distinguishing = json.loads(self._store.setting(_DISTINGUISHING + full_name) or "[]")
-            self._families[full_name] = Family(name, full_name, distinguishing)
+            self._families[full_name] = Family(name, full_name, distinguishing, self._store.folder)
             self._full_names[name].add(full_name)
         return self._families[full_name]
 

@@ -10,6 +10,7 @@ import random
 import sqlite3
 import sys
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from functools import partial
 from pathlib import Path
@@ -500,6 +501,85 @@ def test_a_value_that_is_adopted_after_an_edit_holds_for_the_present_inputs(
     start("one", 1)
     script.adopt("<lambda>")
     assert [start("two", 2), start("two", 2), start("three", 2)] == ["one1", "one1", "three2"]
+
+
+def in_round(edit: int, fails: str) -> Any:
+    def work(path: str) -> tuple[str, int]:
+        state = read(path) + os.environ["ROUND"]
+        if state in fails:
+            raise ValueError(state)
+        return state + read("table.txt"), edit
+
+    return work
+
+
+class Loop:
+    """A program whose rounds make equal calls, and differ only in a file or a variable."""
+
+    def __init__(self, script: Script, monkeypatch: pytest.MonkeyPatch, way: str) -> None:
+        self._script, self._monkeypatch, self._way = script, monkeypatch, way
+        monkeypatch.chdir(script.run.parent)
+
+    def start(self, rounds: str, edit: int = 1, fails: str = "", table: str = "") -> list[Any]:
+        Path("table.txt").write_text(table, encoding="utf-8")
+        values, is_in_variable = [], self._way == "variable"
+        options = {"files": True, "max_workers": 1} if self._way == "sent" else {}
+        with self._script.start("multicore" if options else ThreadPoolExecutor(1), **options) as master:
+            for state in rounds:
+                Path("state.txt").write_text("" if is_in_variable else state, encoding="utf-8")
+                self._monkeypatch.setenv("ROUND", state if is_in_variable else "")
+                values += master.map(in_round(edit, fails), ["state.txt"], errors="return")
+        return values
+
+
+@pytest.mark.parametrize("way", ["file", "variable", pytest.param("sent", marks=pytest.mark.slow)])
+def test_equal_calls_pair_by_the_inputs_that_have_differed(
+    script: Script, monkeypatch: Any, way: str
+) -> None:
+    loop = Loop(script, monkeypatch, way)
+    loop.start("ABBC", fails="A")
+    script.adopt("work")
+    assert loop.start("DCBABB", 2, table="!") == [
+        ("D!", 2),
+        ("C", 1),
+        ("B", 1),
+        ("A!", 2),
+        ("B", 1),
+        ("B!", 2),
+    ]
+    assert "equal calls have read different inputs" in script.said[0]
+    assert "table.txt" in script.said[1]
+
+
+def test_an_unchanged_function_keeps_no_value_of_another_round(script: Script, monkeypatch: Any) -> None:
+    loop = Loop(script, monkeypatch, "file")
+    loop.start("ABC")
+    script.adopt("work")
+    assert loop.start("BAC", table="!") == [("B!", 1), ("A!", 1), ("C", 1)]
+
+
+@pytest.mark.parametrize("edit", [1, 2])
+def test_a_value_is_taken_back_if_its_call_becomes_a_loop(
+    script: Script, monkeypatch: Any, edit: int
+) -> None:
+    loop = Loop(script, monkeypatch, "file")
+    loop.start("A")
+    script.adopt("work")
+    with pytest.raises(pymw.RunError, match="equal calls of work with different inputs"):
+        loop.start("BA", edit)
+    assert loop.start("BA", edit) == [("B", edit), ("A", edit)]
+
+
+def test_a_loop_with_a_master_in_each_round_is_no_edit(script: Script) -> None:
+    def rounds(edit: int) -> list[Any]:
+        program, values = script.edit(edit), []
+        for program.SCALE in (1, 2):
+            values += script.map(program.fit, [1])
+        return values
+
+    rounds(1)
+    script.adopt("fit")
+    assert rounds(2) == [(1, 1), (2, 2)]
 
 
 @pytest.mark.slow

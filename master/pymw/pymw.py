@@ -52,6 +52,13 @@ __all__ = [
 ]
 
 
+def _let_run_speak() -> None:
+    """Keep the original's silent level from hiding why calls run again, or that the program may stop."""
+    logger = logging.getLogger("pymw")
+    if logger.level == logging.NOTSET and logger.getEffectiveLevel() == logging.CRITICAL:
+        logger.setLevel(logging.WARNING)
+
+
 class PyMW_Master(Master):
     """The original's master. It is also a Master, so that a program can move to futures step by step."""
 
@@ -70,7 +77,8 @@ class PyMW_Master(Master):
         Args:
             interface: One of pymw.interfaces, or an object with the original's methods; None: the generic
                 interface with one worker.
-            loglevel: Level of the root logger, if the program has not configured logging.
+            loglevel: Level of the root logger, if the program has not configured logging. With `run=`, the
+                default still shows PyMW's warnings.
             delete_files: Remove the files that were written for a user's interface when the program ends.
             scheduler_func: Gets the lists of waiting tasks and of available workers, and returns a task and a
                 worker for it, or (None, None).
@@ -80,6 +88,8 @@ class PyMW_Master(Master):
             InterfaceException: The interface cannot be used.
         """
         logging.basicConfig(level=loglevel, format="%(asctime)s %(levelname)s %(message)s")
+        if options.get("run"):
+            _let_run_speak()
         self._match = scheduler_func
         self._delete_files = delete_files
         self._task_files = TaskFiles()

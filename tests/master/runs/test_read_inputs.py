@@ -308,6 +308,25 @@ def test_a_stamp_that_was_recent_does_not_spare_reading_the_file(tmp_path, monke
     assert Disk(None, None).verdict(entry, [entry.name]) is Verdict.CHANGED
 
 
+ORIGINAL = """
+import pathlib, pymw
+
+def read(path):
+    return pathlib.Path(path).read_text()
+
+master = pymw.PyMW_Master(pymw.MulticoreInterface(1), run="original")
+print(master.get_result(master.submit_task(read, ("rate.txt",)))[1])
+"""
+
+
+def test_the_originals_master_says_why_calls_run_again(tmp_path):
+    append(tmp_path / "rate.txt", "1")
+    assert run_script(tmp_path, ORIGINAL) == ([1], "")
+    append(tmp_path / "rate.txt", "2")
+    values, stderr = run_script(tmp_path, ORIGINAL)
+    assert values == [12] and "computing read again, because the file rate.txt has changed" in stderr
+
+
 def test_above_a_gigabyte_the_stamp_decides(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     append(tmp_path / "large.bin")

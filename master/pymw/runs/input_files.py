@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import os
+from contextlib import suppress
 from enum import Enum
 from typing import NamedTuple
 
+from pymw_worker.errors import FormatError
 from pymw_worker.formats import input_list
-from pymw_worker.reads import states
+from pymw_worker.reads import many_files, states
 
 from pymw.runs.recorder import Recorder
 from pymw.runs.store import Change, Store, sqlite_text
@@ -83,6 +85,8 @@ class Disk:
             if digest == entry.state:
                 return Verdict.SAME
             return Verdict.CHANGED if digest else Verdict.MISSING
+        if entry.kind == input_list.FILES:
+            return self._verdict_of_many(entry, name)
         status = states.status_of(name)
         if entry.kind == input_list.ABSENT:  # the program may have made a folder for its results since
             return Verdict.CHANGED if states.is_file(status) or _has_files(name) else Verdict.SAME
@@ -95,6 +99,30 @@ class Disk:
         except OSError:  # the call could not read it either
             return Verdict.MISSING
         return Verdict.SAME if is_same else Verdict.CHANGED
+
+    def _verdict_of_many(self, entry: Entry, folder: str) -> Verdict:
+        """One digest cannot tell whether the other files are unchanged if only some are missing."""
+        try:
+            now = self._many_now(entry, folder)
+        except (FormatError, OSError):
+            return Verdict.CHANGED
+        if now is None:
+            return Verdict.MISSING
+        return Verdict.SAME if now.state == entry.state else Verdict.CHANGED
+
+    def _many_now(self, entry: Entry, folder: str) -> Entry | None:
+        """Return the present entry for the same files; None if all are gone. Raises FormatError, OSError."""
+        statuses = [(path, states.status_of(path)) for path in many_files.paths_in(folder, entry.detail)]
+        files = [
+            (path, status, states.stamp_of(status)) for path, status in statuses if states.is_file(status)
+        ]
+        if not files:
+            return None
+        detail = many_files.detail_of([stamp for *_, stamp in files], entry.detail)
+        if detail == entry.detail and not detail.startswith(states.RECENT):
+            return entry._replace(name=folder)
+        digest = states.digest_of_names([self._digest(*file) for file in files])
+        return entry._replace(name=folder, state=digest, detail=detail)
 
     def _has_contents(self, entry: Entry, path: str, status: os.stat_result) -> bool:
         stamp = states.stamp_of(status)
@@ -127,6 +155,9 @@ class Disk:
             return entry._replace(name=name)
         if entry.kind == input_list.LISTED:
             return entry._replace(name=name, state=_digest_of_listing(entry, name))
+        if entry.kind == input_list.FILES:
+            with suppress(FormatError, OSError):
+                return self._many_now(entry, name)
         status = states.status_of(name)
         if not states.is_file(status):
             return None

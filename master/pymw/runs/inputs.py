@@ -44,6 +44,7 @@ _MAP_SECONDS = 1.0  # for which the calls of one map share the comparison of a l
 _READ = (input_list.FILE, input_list.CONSUMED)
 _NO_FILES = (input_list.VARIABLE, input_list.WROTE, input_list.HOLDER)
 _OF_HOLDER = f'[["{input_list.HOLDER}"'
+_WORDS = {input_list.LISTED: "listing", input_list.FILES: "directory"}
 _SALT = "salt of variables"
 _VARIABLE = "$"  # before its name in States
 
@@ -51,7 +52,7 @@ States = frozenset[tuple[str, str]]  # the name of each input, and what a call h
 
 
 class ChangedInput(NamedTuple):
-    """An input that differs: a "file", a "listing" or a "variable", with its name if that is known."""
+    """An input that differs: a "file", "directory", "listing" or "variable", with its name if known."""
 
     kind: str
     name: str
@@ -252,9 +253,7 @@ class Inputs:
                 continue
             shown = _shown(names[-1], here)
             if verdict is Verdict.CHANGED:
-                return _Comparison(
-                    ChangedInput("listing" if entry.kind == input_list.LISTED else "file", shown)
-                )
+                return _Comparison(ChangedInput(_WORDS.get(entry.kind, "file"), shown))
             missing = missing or shown
         return _Comparison(None, missing)
 

@@ -8,6 +8,7 @@ from pymw_worker.formats import digests
 
 # The kinds of entries. Each has a name, a state, a detail, and whether the call has used a relative path.
 FILE = "file"  # the digest of its contents, and its stamp
+FILES = "files"  # a folder, and thousands of files in it (reads/many_files.py)
 CONSUMED = "consumed"  # the same for a file that was gone when the call ended
 FOUND = "found"  # the call has only learned that the file exists
 ABSENT = "absent"
@@ -20,7 +21,7 @@ UNKNOWN = "unknown"  # the file has changed while the call ran, or the list is i
 LINE = "pymw: inputs: "  # begins a finding: "=NAME BLOCK", or a call's position and its blocks' names
 ALL_CALLS = "*"  # in the place of a position
 
-_KINDS = (FILE, CONSUMED, FOUND, ABSENT, LISTED, WROTE, VARIABLE, HOLDER, UNKNOWN)
+_KINDS = (FILE, FILES, CONSUMED, FOUND, ABSENT, LISTED, WROTE, VARIABLE, HOLDER, UNKNOWN)
 _TYPES = [str, str, str, str, int]
 _IN_BLOCK = 32  # entries
 

@@ -3,7 +3,7 @@
 import os
 
 from pymw_worker.formats import input_list
-from pymw_worker.reads import scope, watch
+from pymw_worker.reads import many_files, scope, watch
 
 # Bytes of the job's report about files. After the first number, a group begins no further call.
 _ENOUGH, _MOST = 128 << 10, 448 << 10
@@ -32,15 +32,24 @@ class JobReport(object):
         self._write = write
         self._names = {}  # of the blocks that are written
         self._size = 0
+        self._condensed = (), ()  # the last blocks that were too large, and what has become of them
 
     def is_full(self):
         """Return whether further calls should go into another job."""
         return self._size > _ENOUGH
 
+    def _has_room(self, blocks):
+        new = [block for block in blocks if block not in self._names]
+        return self._size + sum(map(len, new)) + 17 * len(blocks) <= _MOST
+
     def add(self, position, blocks):
         """Write what a call has read, given its position in a group, or input_list.ALL_CALLS."""
+        if not self._has_room(blocks):
+            if blocks != self._condensed[0]:  # the calls of a group may share a cache
+                self._condensed = blocks, many_files.condensed(blocks)
+            blocks = self._condensed[1]
         new = [block for block in blocks if block not in self._names]
-        if self._size + sum(map(len, new)) + 17 * len(blocks) > _MOST:
+        if not self._has_room(blocks):
             blocks = new = [input_list.INCOMPLETE]
         if self._size > _MOST:  # equal lines are written only once
             position = input_list.ALL_CALLS

@@ -21,7 +21,7 @@ from pymw.runs.input_files import Disk, Entry, Verdict
 from pymw.tasks.findings import Findings
 from pymw_worker.errors import FormatError
 from pymw_worker.formats import file_times, input_list
-from pymw_worker.reads import states
+from pymw_worker.reads import many_files, states
 from pymw_worker.reads.job_report import JobReport
 
 from tests.support import warm_python
@@ -306,6 +306,89 @@ def test_a_stamp_that_was_recent_does_not_spare_reading_the_file(tmp_path, monke
     stamp = states.stamp_of(path.stat())
     entry = Entry(input_list.FILE, str(path), "the digest before the correction", stamp, 0)
     assert Disk(None, None).verdict(entry, [entry.name]) is Verdict.CHANGED
+
+
+FOLDERS = """
+import functools, io, json, os, pathlib, sys, pymw
+
+def load(folder):
+    return [io.FileIO(f"{folder}/k=1/0.parquet").read()]
+
+cached = functools.cache(load)
+
+def unseen(settings, number):
+    return os.urandom(8).hex() if load(settings["data"]) else None
+
+def with_cache(settings, number):
+    return os.urandom(8).hex() if cached(settings["data"]) else None
+
+def seen(settings, number):
+    return os.urandom(8).hex() + open(f"{settings['data']}/k=1/{number}.parquet").read()
+
+def sometimes_writing(folder, number):
+    if number:
+        io.FileIO(f"{folder}/{os.urandom(8).hex()}.json", "w").write(*load("data"))
+    return os.urandom(8).hex()
+
+data, results = os.path.abspath("data"), os.path.abspath("results")
+functions = {"unseen": unseen, "with_cache": with_cache, "seen": seen}
+calls = {name: functools.partial(each, {"data": data}) for name, each in functions.items()}
+calls["results"] = functools.partial(sometimes_writing, results)
+with pymw.Master(sys.argv[1], max_workers=1, run="folders") as master:
+    print(json.dumps({name: list(master.map(each, range(2))) for name, each in calls.items()}))
+pathlib.Path("results/0.json").write_text(os.urandom(8).hex())
+"""
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux tells how much a process has read")
+def test_a_directory_counts_for_the_calls_that_read_it_unseen(tmp_path):
+    for name in ("data/k=1/0.parquet", "data/k=1/1.parquet", "results/0.json"):
+        append(tmp_path / name)
+    starts = run_script(tmp_path, FOLDERS, "multicore")[0]
+    readers = {"unseen": [0, 1], "with_cache": [0, 1]}
+    for name, expected in [
+        ("data/plot.png", {}),
+        ("data/k=2/0.parquet", readers),
+        ("data/k=1/1.parquet", {**readers, "seen": [1]}),
+    ]:
+        append(tmp_path / name)
+        starts += run_script(tmp_path, FOLDERS, "multicore")[0]
+        assert computed(*starts[-2:]) == expected
+
+
+MANY = """
+import json, os, pathlib, pymw
+
+def total(folder):
+    return sum(len(path.read_bytes()) for path in pathlib.Path(folder).iterdir()), os.urandom(8).hex()
+
+with pymw.Master("generic", max_workers=1, run="many") as master:
+    print(json.dumps(master.submit(total, os.path.abspath("data")).result()))
+"""
+
+
+def test_a_job_may_read_more_files_than_its_report_has_room_for(tmp_path):
+    for number in range(2000):
+        append(tmp_path / "data" / f"{number:0150}", "1")
+    first, _ = run_script(tmp_path, MANY)
+    (tmp_path / "data" / f"{7:0150}").touch()
+    assert run_script(tmp_path, MANY)[0] == first
+    append(tmp_path / "data" / f"{7:0150}", "1")
+    ((total, _),), stderr = run_script(tmp_path, MANY)
+    assert total == 2001 and "because the directory data has changed" in stderr
+
+
+def test_damaged_names_of_many_files_are_refused():
+    entries = [(input_list.FILE, f"/data/{number}", "digest", "1 2 3 4", 1) for number in range(40)]
+    ((_, folder, _, detail, _),) = input_list.read(*many_files.condensed(input_list.write(entries)))
+    paths = many_files.paths_in(folder, detail)
+    assert paths == sorted(entry[1] for entry in entries)
+    for position in range(len(detail)):
+        for damage in ("", "A", " ", "é"):
+            with suppress(FormatError):
+                assert (
+                    many_files.paths_in(folder, detail[:position] + damage + detail[position + 1 :]) == paths
+                )
 
 
 ORIGINAL = """

@@ -7,7 +7,7 @@ import os
 import threading
 
 from pymw_worker.formats import input_list
-from pymw_worker.reads import arguments, kept, uses
+from pymw_worker.reads import arguments, kept, states, uses
 
 
 class _Process(object):
@@ -82,9 +82,15 @@ class Call(object):
 
     def _note_argument(self, path, is_relative):
         if path not in self._named and self.counts(path, True):
-            self.uses_of(None).find(path, is_relative, uses.POSSIBLE)
+            status = self.uses_of(None).find(path, is_relative, uses.POSSIBLE)
+            if states.is_folder(status) and self.counts(path + os.sep, True):
+                self._note_folder(path, is_relative)
             self._named = self._named or set()
             self._named.add(path)
+
+    def _note_folder(self, path, is_relative):
+        if not process.scope.contains_home(path):
+            self.uses_of(None).receive_folder(path, is_relative, self._key, process.is_program)
 
     def forget_arguments(self):
         """Take note that the arguments so far are those of several calls, each of which notes its own."""

@@ -55,6 +55,11 @@ class Scope(object):
         """Return whether a path is in one of the program's folders."""
         return path.startswith(self._homes)
 
+    def contains_home(self, folder):
+        """Return whether a folder is one of the program's, or is above one."""
+        prefix = os.path.join(folder, "")
+        return bool([home for home in self._homes if home.startswith(prefix)])
+
     def counts(self, path, is_own_code):
         """Return whether a file counts, if the program's own code asks for it, or if a library does."""
         folder = path[: path.rfind(os.sep) + 1]

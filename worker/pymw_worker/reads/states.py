@@ -5,6 +5,7 @@ import hashlib
 import os
 import re
 import stat
+import sys
 import time
 
 from pymw_worker.formats import file_times
@@ -30,6 +31,7 @@ _digests = {}  # by stamp
 # Closing any descriptor of a file drops all of the process's locks on it, which corrupts a database that
 # the program has open (https://sqlite.org/howtocorrupt.html, 2.2). So these stay open, by device and inode.
 _databases = {}
+_hashed_bytes = [0]
 
 
 def status_of(path):
@@ -43,6 +45,11 @@ def status_of(path):
 def is_file(status):
     """Return whether a result of `status_of` is that of a regular file."""
     return status is not None and stat.S_ISREG(status.st_mode)
+
+
+def is_folder(status):
+    """Return the same for a folder."""
+    return status is not None and stat.S_ISDIR(status.st_mode)
 
 
 def stamp_of(status):
@@ -68,6 +75,11 @@ def digest_of(path, status, stamp):
         if not stamp.endswith(RECENT):
             _digests[path, stamp] = digest
     return digest
+
+
+def hashed_bytes():
+    """Return how many bytes `digest_of` has read in this process."""
+    return _hashed_bytes[0]
 
 
 def _read_digest(path, identity):
@@ -110,6 +122,7 @@ def _hashed(descriptor):
     while True:
         piece = _read_at(descriptor, size, offset)
         if not piece:
+            _hashed_bytes[0] += offset
             return digest.hexdigest()[:32], is_database
         is_database = is_database or (not offset and piece.startswith(_SQLITE))
         digest.update(piece)
@@ -137,15 +150,16 @@ def split_pattern(pattern):
     return os.sep.join(fixed) + os.sep, parts
 
 
-def matches(pattern):
+def matches(pattern, enough=sys.maxsize):  # novm
     """Return the kind of each name that matches a pattern, by its path from the pattern's fixed folder.
 
-    A file's kind is its suffix. As in glob, a wildcard matches no hidden name.
+    A file's kind is its suffix. As in glob, a wildcard matches no hidden name. The search ends with the
+    folder in which it has found more than `enough`.
     """
     folder, parts = split_pattern(pattern)
     kinds = {}
     waiting = [("", parts)]
-    while waiting:
+    while waiting and len(kinds) <= enough:
         prefix, parts = waiting.pop()
         part, rest = parts[0], parts[1:]
         if part == "**" and rest:

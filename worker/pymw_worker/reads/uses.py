@@ -11,7 +11,7 @@ import sys
 import time
 
 from pymw_worker.formats.input_list import ABSENT, CONSUMED, FILE, FOUND, LISTED, UNKNOWN, VARIABLE, WROTE
-from pymw_worker.reads import states
+from pymw_worker.reads import folders, states
 from pymw_worker.system import write_count
 
 try:
@@ -57,6 +57,8 @@ class _File(object):
 class Uses(object):
     """The uses of one call. Paths are absolute, and `is_relative` says how the call has given them."""
 
+    _folders = None
+
     def __init__(self, beginning):
         self._began, self._children = beginning
         self._writes = ()  # the system's count, from when it first matters
@@ -68,13 +70,18 @@ class Uses(object):
         self.variables = set()
 
     def find(self, path, is_relative, certainty):
-        """Note that the call has found a path."""
+        """Note that the call has found a path. Return its status if it is no regular file."""
         file = self._files.get(path)
         if path in self.written or (file is not None and file.certainty >= certainty):
-            return
+            return None
         status = states.status_of(path)
         if not states.is_file(status):
-            return
+            return status
+        self._find_file(path, status, is_relative, certainty)
+        return None
+
+    def _find_file(self, path, status, is_relative, certainty):
+        file = self._files.get(path)
         # A time in the future comes from another clock, and says nothing about who has written the file.
         if self._began <= status.st_mtime <= time.time() + _ROUNDING and self._has_had_children():
             self.write(path, is_relative, False)
@@ -89,10 +96,18 @@ class Uses(object):
         if certainty == POSSIBLE:
             self._count_writes()
 
+    def receive_folder(self, path, is_relative, key, is_program):
+        """Note that a folder is among the call's arguments; folders.py explains the last two."""
+        self._count_writes()
+        self._folders = self._folders or folders.Folders(is_program)
+        self._folders.add(path, is_relative, key)
+
     def forget(self, paths):
         """Undo `find`."""
         for path in paths:
             self._files.pop(path, None)
+            if self._folders:
+                self._folders.paths.pop(path, None)
 
     def miss(self, path, is_relative):
         """Note that the call has looked for a path in vain."""
@@ -136,7 +151,12 @@ class Uses(object):
             ignored = self._own_names(pattern, matches)
             digest = states.digest_of_names(states.counted_names(matches, ignored))
             entries.append((LISTED, pattern, digest, "\n".join(sorted(ignored)), is_relative))
-        return entries
+        return entries + self._entries_of_folders() if self._folders else entries
+
+    def _entries_of_folders(self):
+        read = [path for path, file in list(self._files.items()) if file.certainty == CERTAIN]
+        explained = sum([status.st_size for status in map(states.status_of, read) if status])
+        return self._folders.entries(read + list(self.written), explained, self._may_have_written())
 
     def _is_of_others(self, path):
         """Return whether a path that has appeared is a file that the call cannot have written."""

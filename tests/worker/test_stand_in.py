@@ -2,6 +2,7 @@
 
 import os
 import signal
+from contextlib import suppress
 from pathlib import Path
 
 import psutil
@@ -71,6 +72,27 @@ def test_whichever_is_killed_all_end_by_that_signal_and_name_nobody(
     assert job.process.wait(30) == -number
     wait_for(lambda: not processes_in(job.slot), "all processes to end", 30)
     wait_for(lambda: job.client.receive() and job.client.other_pid == other_pid.NOBODY, "the withdrawal", 30)
+    wait_for(lambda: not alive(holder), "the holder to end", 30)
+
+
+def test_the_holder_collects_what_the_worker_leaves(jobs: Jobs) -> None:
+    """A worker that stays leaves hundreds of zombies, which a server with --compute would keep for ever."""
+    job = jobs(COUNT)
+    holder = named(job)
+    worker = psutil.Process(worker_in(job.slot))
+    left = worker.children()
+    for process in left:
+        process.suspend()
+    worker.kill()
+    job.process.wait(30)
+    adopters = set()
+    for process in left:
+        with suppress(psutil.NoSuchProcess):  # it has died with the worker
+            adopters.add(process.ppid())
+            process.resume()
+    assert adopters == {holder}
+    wait_for(lambda: not any(process.is_running() for process in left), "them to be collected", 30)
+    job.client.status()
     wait_for(lambda: not alive(holder), "the holder to end", 30)
 
 

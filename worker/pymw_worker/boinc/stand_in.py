@@ -10,7 +10,8 @@ they may be those of any process of the client's user. So the worker runs in a t
 
 The holder is an orphan, because the go-between that starts it ends at once. It is the worker's parent, so it
 learns how the worker has ended, even by a crash. The worker's reports name the holder to the client
-(other_pid.py). The holder keeps that id in use until the client knows that it is withdrawn.
+(other_pid.py). The holder keeps that id in use until the client knows that it is withdrawn. On Linux it also
+collects the processes that the worker leaves, such as its zombies (posix/children.py).
 
 If one of the three is killed, the other two end as well. All of them stay in the client's process group.
 """
@@ -26,7 +27,7 @@ import time
 
 from pymw_worker.boinc import other_pid
 from pymw_worker.boinc.on_posix import exists
-from pymw_worker.posix import descriptors
+from pymw_worker.posix import descriptors, process
 from pymw_worker.system import ancestors
 from pymw_worker.system.clock import Deadline
 
@@ -58,6 +59,7 @@ def begin(folder):
         raise
     _fork_and_end_with(pipes, lambda child: None)
     holder = os.getpid()
+    process.adopt_orphans()
     _fork_and_end_with(pipes, lambda worker: _hold(folder, starter, worker, pipes))
     pipes.keep_only(pipes.starter_in, pipes.worker_out)
     descriptors.keep_from_children(pipes.starter_in)
@@ -141,7 +143,7 @@ def _end_as(kind, number):
 
 
 def _hold(folder, starter, worker, pipes):
-    """In the holder: tell the stand-in how the worker has ended, then wait for the client."""
+    """In the holder: tell the stand-in how the worker has ended, then wait for orphans and the client."""
     for number in _PASSED_ON:
         signal.signal(number, signal.SIG_IGN)
     descriptors.close_all_but(pipes.signals_in, pipes.ending_out, pipes.worker_in)
@@ -154,8 +156,21 @@ def _hold(folder, starter, worker, pipes):
     else:
         _tell(pipes.ending_out, "%s %d" % (_EXITED, os.WEXITSTATUS(ending)))
     deadline = Deadline(_HOLD)
-    while is_named and status.is_full() and exists(starter) and not deadline.has_passed():
+    while not deadline.has_passed():
+        has_orphans = _collect_orphans()
+        if not (has_orphans or (is_named and status.is_full() and exists(starter))):
+            return
         time.sleep(_HOLD_PERIOD)
+
+
+def _collect_orphans():
+    """Collect the children that have ended; return whether others are left."""
+    try:
+        while os.waitpid(-1, os.WNOHANG)[0]:
+            pass
+    except OSError:
+        return False
+    return True
 
 
 def _await_worker(worker, pipes):

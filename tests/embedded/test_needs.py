@@ -84,6 +84,18 @@ def test_a_banned_computer_does_not_count_as_large_enough(
     assert "it needs 4 processors, and a computer lends 1 at most" in why(project, "cores")
 
 
+def test_a_banned_computer_does_not_attend_although_it_asks(
+    project: Project, running: None, new_client: NewClient
+) -> None:
+    """Calls with numpy would wait for it, and leave out all narrower computers."""
+    banned = new_client()
+    banned.ask(0)
+    assert sum(project.attended_platforms().values()) == 1
+    with project._writing() as db:
+        bans.ban(db, bans.COMPUTER, banned.hostid, time.time())
+    assert project.attended_platforms() == {}
+
+
 def test_a_client_that_states_no_disk_or_memory_gets_tasks(new_client: NewClient, submit: Submit) -> None:
     submit(memory_bound=7e9, disk_bound=1e15)
     client = new_client()

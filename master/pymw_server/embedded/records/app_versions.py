@@ -21,6 +21,7 @@ from pymw_packager.releases import UNNAMED, Release
 from pymw_platforms import BROWSER, PlatformError, this_host
 
 from pymw_server.embedded.layout import Layout
+from pymw_server.embedded.records import bans
 from pymw_server.embedded.records.schema import DAY
 from pymw_server.embedded.scheduling import homogeneous
 from pymw_server.protocol import code_signing
@@ -30,7 +31,9 @@ KNOWN_SECONDS = 30 * 86_400.0  # for which a computer counts as one of the proje
 # An earlier version has written no `platforms`. Computers that have left count: more like them may come.
 _PLATFORMS = """
 SELECT CASE platforms WHEN '' THEN platform ELSE platforms END AS names, count(*) AS computers FROM host
-WHERE last_rpc > ?1 OR last_rpc < -max(0, ?1) GROUP BY names LIMIT 100"""
+WHERE (last_rpc > ?1 OR last_rpc < -max(0, ?1)) AND {admitted} GROUP BY names LIMIT 100"""
+_ALL_PLATFORMS = _PLATFORMS.format(admitted="1")
+_ADMITTED_PLATFORMS = _PLATFORMS.format(admitted=bans.IS_ADMITTED)  # a banned computer goes on asking
 _NEWEST = "SELECT id, version_num FROM app_version WHERE platform = ? ORDER BY version_num DESC LIMIT 1"
 
 
@@ -239,14 +242,14 @@ def pythons(layout: Layout, versions: Sequence[AppVersion], release: Release) ->
 
 def computers(db: sqlite3.Connection, now: float, seconds: float = KNOWN_SECONDS) -> list[list[str]]:
     """Return the platforms for which each kind of computer has asked in the last `seconds`, its own first."""
-    return [row["names"].split() for row in db.execute(_PLATFORMS, (now - seconds,))]
+    return [row["names"].split() for row in db.execute(_ALL_PLATFORMS, (now - seconds,))]
 
 
 def attended(db: sqlite3.Connection, now: float, release: Release) -> dict[str, int]:
     """Count the computers of the last day by the platforms of the Pythons that run a release's jobs."""
     versions = all_versions(db)
     counts = Counter[str]()
-    for kind in db.execute(_PLATFORMS, (now - DAY,)).fetchall():
+    for kind in db.execute(_ADMITTED_PLATFORMS, (now - DAY,)).fetchall():
         for version in _with_python(versions, [kind["names"].split()], release):
             counts[version.platform] += kind["computers"]
     return dict(sorted(counts.items()))

@@ -1,6 +1,7 @@
 """In a loop of short maps, each map forms its tasks by the pace of the one before it."""
 
 import random
+from functools import partial
 
 from pymw.maps.chunking import MEASURED, Chunking
 from pymw.maps.map_loop import LatestLoop
@@ -26,6 +27,10 @@ def after_three_maps(**kind):
 
 def test_tiny_calls_form_one_task_for_each_worker():
     assert task_sizes(after_three_maps(seconds=1e-5).of(abs), 16, 1e-5) == [8, 8]
+
+
+def test_a_new_partial_of_the_function_continues_the_loop():
+    assert task_sizes(after_three_maps(seconds=1e-5).of(partial(abs)), 16, 1e-5) == [8, 8]
 
 
 def test_another_function_is_measured_anew():

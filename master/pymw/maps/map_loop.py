@@ -15,6 +15,7 @@ from collections.abc import Callable
 from types import MethodType
 from typing import Any
 
+from pymw.programs.graph.program import without_partials
 from pymw.tasks.pace import Pace
 
 _LOOP = 3  # maps in a row, after which the next one is expected to be like them
@@ -54,6 +55,7 @@ class LatestLoop:
 
     def of(self, function: Callable[..., Any]) -> MapLoop:
         """Return the loop that a map of this function continues, or else a new one."""
+        function = without_partials(function)  # each round may bind other values
         if type(function) is MethodType:  # Python creates it anew on each access
             function = function.__func__
         if self._function is None or self._function() is not function:

@@ -3,9 +3,10 @@
 import gc
 import pickle
 
+import numpy as np
 import pandas as pd
 import pytest
-from pymw_worker.task_process import memory_images
+from pymw_worker.task_process import memory_images, object_arrays
 from pymw_worker.task_process.contents import Contents
 
 from tests.master.bytecode_checks import compared_often
@@ -54,3 +55,19 @@ def test_what_pandas_caches_while_a_table_is_read_is_no_change(statement, is_cha
     contents = Contents([("table", table)], (), True)
     exec(statement, {"table": table})
     assert bool(contents.changes(())) == is_change
+
+
+def test_an_array_of_strings_is_pickled_again_only_if_it_has_other_objects(monkeypatch):
+    names, lists = np.array([f"star {n}" for n in range(300)], object), np.empty(300, object)
+    lists[0] = []
+    contents = Contents([("names", names), ("lists", lists)], (), True)
+    with monkeypatch.context() as patches:
+        patches.setattr(object_arrays, "pickle", None)
+        assert not contents.changes(())
+    names[5] = f"star {len('equal')}"
+    assert not contents.changes(())
+    lists[0].append(1)
+    assert contents.changes(())
+    lists[0].clear()
+    names[5] = "moon"
+    assert contents.changes(())

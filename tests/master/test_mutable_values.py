@@ -6,10 +6,12 @@ import dataclasses
 import datetime as dt
 import pickle
 import random
+import types
 from pathlib import Path
 from typing import Any, NamedTuple
 
 import numpy as np
+import pandas as pd
 import pytest
 from pymw.programs.changes.mutable_values import MutableValues
 from pymw.programs.graph.pickler import GraphPickler
@@ -48,8 +50,13 @@ KINDS = [
     (lambda a, b: {1: a, "b": b}, ["v[1.0] = v.pop(1)", "v.clear()"]),
     (lambda a, b: collections.defaultdict(list, a=a, b=b), ["v[0]", "v.default_factory = set"]),
     (lambda a, b: collections.Counter(a=a, b=b), ["v['c'] = v.pop('b')", "v.unit = 'mm'"]),
-    (lambda a, b: collections.OrderedDict(a=a, b=b), ["v.move_to_end('a')"]),
-    (lambda a, b: collections.deque([a, b]), ["v.append(0)"]),
+    (
+        lambda a, b: collections.OrderedDict(a=a, b=b),
+        ["v.move_to_end('a')", "v['b'] = -1.5", "v.unit = 'mm'"],
+    ),
+    (lambda a, b: types.SimpleNamespace(a=a, b=b), ["v.b = -1.5", "del v.a"]),
+    (lambda a, b: np.array(["text"] * 300, object), ["v[-1] = 'other'", "v.resize(150, 2)"]),
+    (lambda a, b: collections.deque([a, b]), ["v.append(0)", "v[1] = -1.5"]),
     (lambda a, b: Box([a, b]), ["v.more = 0", "v.__dict__ = {}", "v.__class__ = Crate", "del v.content"]),
     (lambda a, b: Slotted((a, b)), ["object.__setattr__(v, 'content', 0)"]),
     (lambda a, b: Forgetful((a, b)), ["v.content = 0"]),
@@ -130,7 +137,15 @@ def test_data_beyond_what_is_copied_is_still_compared(changed):
     assert not contents.are_unchanged()
 
 
-def test_small_arrays_are_compared_without_a_pickle_for_each(monkeypatch):
-    contents = MutableValues([[np.zeros(3) for _ in range(10)]], {})
+@pytest.mark.parametrize(
+    "cell",
+    [
+        *(np.zeros(3), pd.Timestamp("2000"), np.datetime64("2000")),
+        *(collections.OrderedDict(a=1), collections.deque([1]), types.SimpleNamespace(a=1)),
+    ],
+    ids=lambda cell: type(cell).__name__,
+)
+def test_the_usual_cells_of_tables_are_compared_without_a_pickle(monkeypatch, cell):
+    contents = MutableValues([[cell]], {})
     monkeypatch.setattr(GraphPickler, "reducer_override", None)
     assert contents.are_unchanged()

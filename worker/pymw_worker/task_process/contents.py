@@ -23,6 +23,7 @@ import types
 
 from pymw_worker.pickling import added_attributes
 from pymw_worker.task_process.elements import Elements, new_by_type
+from pymw_worker.task_process.object_arrays import ObjectArrays
 
 # The kinds of change:
 FILLED = "filled"  # a cache has got a value
@@ -40,7 +41,9 @@ _OF_LIBRARIES = {
     "fractions": "Fraction",
     "pathlib": "PosixPath PurePosixPath PureWindowsPath WindowsPath",
     "uuid": "UUID",
-    "numpy": "bool_ int8 int16 int32 int64 uint8 uint16 uint32 uint64 float16 float32 float64 str_",
+    "numpy": "bool_ int8 int16 int32 int64 uint8 uint16 uint32 uint64 float16 float32 float64 str_ "
+    "bytes_ complex64 complex128 datetime64 timedelta64",
+    "pandas": "Period Timedelta Timestamp",
 }
 _SENT_BY_NAME = (type, types.ModuleType, types.CodeType)
 _WATCHERS = "pymw_worker.task_api.watched_functions"
@@ -48,6 +51,7 @@ _CACHING = ("pandas", "networkx")  # their cached properties only describe or vi
 _SEQUENCES = (list, set, collections.deque)
 # Python 2.6 has neither.
 _CONTAINERS_WITH_ATTRIBUTES = [getattr(collections, name, None) for name in ("Counter", "OrderedDict")]
+_ORDERED_AS_DICT = (collections.defaultdict, getattr(collections, "Counter", None))
 _LARGE_ARRAY = 1 << 20  # bytes
 _SMALL_ARRAY = 1 << 12  # bytes; a table may have thousands, which are compared without a pickle
 _MAX_ROUGHLY = 200000  # elements of containers that a rough comparison copies
@@ -80,7 +84,7 @@ class Contents(object):
 
     def __init__(self, named_values, own_modules, reads_large_arrays, is_rough=False):
         self._own_modules = own_modules
-        self._atoms = _loaded_atoms(own_modules)
+        self._atoms = loaded_atoms(own_modules)
         self._reads_large_arrays = reads_large_arrays
         self._room = _MAX_ROUGHLY if is_rough else None
         self._attributes = {} if is_rough else None  # see _Checksum
@@ -92,6 +96,7 @@ class Contents(object):
         self._views = []
         self._library_objects = []
         self._small_arrays = []
+        self._object_arrays = ObjectArrays(_ATOMS, binascii.crc32)
         self._array_type = getattr(sys.modules.get("numpy"), "ndarray", None)
         self._added = {}  # by id: an object whose pickle omits added attributes, and these attributes
         checksum_size = self._note_all()
@@ -110,8 +115,8 @@ class Contents(object):
                 if type(obj) is not cls or vars(obj) is not attributes:
                     kinds.add(OVERWRITTEN)
         if self._library_objects:
-            checksum = _Checksum(self._reads_large_arrays, self._attributes, False).of(self._library_objects)
-            if checksum != self._checksum:
+            checksum = _Checksum(self._reads_large_arrays, self._attributes, self._object_arrays, False)
+            if checksum.of(self._library_objects) != self._checksum:
                 kinds.add(OVERWRITTEN)
         if self._small_arrays and self._digest_of_small_arrays() != self._of_small_arrays:
             kinds.add(OVERWRITTEN)
@@ -168,7 +173,7 @@ class Contents(object):
         return checksum.size
 
     def _note_checksum(self, objects):
-        checksum = _Checksum(self._reads_large_arrays, self._attributes, True)
+        checksum = _Checksum(self._reads_large_arrays, self._attributes, self._object_arrays, True)
         self._checksum = checksum.of(objects)
         return checksum
 
@@ -263,6 +268,9 @@ class Contents(object):
         if kind is dict:
             copies = list(map(dict.copy, dictionaries))
             self._plain.extend(dictionaries)
+        elif kind in _ORDERED_AS_DICT:
+            copies = [dict(dict.items(each)) for each in dictionaries]
+            self._plain.extend(dictionaries)
         else:
             base = _base_of(kind)
             copies = [dict(base.items(each)) for each in dictionaries]
@@ -278,19 +286,20 @@ def _joined(iterables):
     return list(itertools.chain.from_iterable(iterables))  # novm
 
 
-def _loaded_atoms(own_modules):
+def loaded_atoms(own_modules):
     """Return the types whose instances cannot change."""
     atoms = set(_ATOMS)
     for module_name, names in _OF_LIBRARIES.items():
-        if module_name in sys.modules and module_name not in own_modules:
-            variables = vars(sys.modules[module_name])
+        if module_name not in own_modules:
+            variables = getattr(sys.modules.get(module_name), "__dict__", {})
             # A call may have replaced one, as freezegun does.
-            atoms.update([kind for kind in map(variables.get, names.split()) if _has_no_attributes(kind)])
+            atoms.update([kind for kind in map(variables.get, names.split()) if _is_genuine(kind)])
     return atoms
 
 
-def _has_no_attributes(kind):
-    return isinstance(kind, type) and not kind.__dictoffset__
+def _is_genuine(kind):
+    """Return whether a class has no attributes in its instances, or, as in pandas, pickles none."""
+    return isinstance(kind, type) and (not kind.__dictoffset__ or str(kind.__module__).startswith("pandas"))
 
 
 def _attributes_to_compare(obj):
@@ -342,14 +351,16 @@ class _Checksum(object):
     Args:
         reads_large_arrays: See Contents.
         attributes: By the id of a class, the names of the attributes that count; None if all do.
-        is_first: Whether this checksum adds to `attributes` all that have a value.
+        object_arrays: The ObjectArrays.
+        is_first: Whether this checksum adds to `attributes` all that have a value, and to `object_arrays`.
 
     Attributes:
         size, arrays: See Contents.
         forgetful_objects: Those in a first checksum whose pickles would omit added attributes.
     """
 
-    def __init__(self, reads_large_arrays, attributes, is_first):
+    def __init__(self, reads_large_arrays, attributes, object_arrays, is_first):
+        self._object_arrays = object_arrays
         self._reads_large_arrays = reads_large_arrays
         self._attributes = attributes
         self._is_first = is_first
@@ -395,6 +406,10 @@ class _Checksum(object):
             return id, (frame and (frame.f_lasti, dict(frame.f_locals)),)
         if issubclass(kind, self._array_type) and not obj.dtype.hasobject:
             return id, (obj.shape, self._of_array(obj))
+        summary = kind is self._array_type and self._object_arrays.summary_of(obj, self._is_first)
+        if summary:
+            self.size += obj.nbytes // 64
+            return id, summary
         try:
             reducer = pickle.dispatch_table.get(kind)
             reduction = reducer(obj) if reducer else obj.__reduce_ex__(4)

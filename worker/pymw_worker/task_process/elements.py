@@ -49,8 +49,10 @@ class Elements(object):
         containers = sorted(containers, key=id)  # most of the time goes into reading memory
         kinds = set(map(type, containers))
         shown = set(filter(memory_images.can_show, kinds if _IS_CPYTHON else ()))
-        self._add_blocks([each for each in containers if type(each) in shown], True)
-        self._add_blocks([each for each in containers if type(each) not in shown], False)
+        if shown != kinds:
+            self._add_blocks([each for each in containers if type(each) not in shown], False)
+            containers = [each for each in containers if type(each) in shown]
+        self._add_blocks(containers, True)
         for start in range(0, len(self._views), _BLOCK):
             self._blocks.append(_Block((), self._views[start : start + _BLOCK], False))
         self._lengths = list(map(len, self._views))

@@ -138,8 +138,9 @@ def problems_with_images():
             elements = compared_often(rows)
             names = {"Planet": Planet}
             exec(f"def change(v): {change}", names)
-            for _ in range(100):  # Python takes short cuts in code that runs often
-                names["change"](make())
+            for other in [make() for _ in range(100)]:  # Python takes short cuts in code that runs often
+                hasattr(other, "__dict__")  # this makes it, as for the rows
+                names["change"](other)
             names["change"](rows[position])
             if elements.are_same():
                 yield f"not found in an image: {change}"

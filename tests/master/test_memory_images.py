@@ -2,6 +2,7 @@
 
 import gc
 import pickle
+from types import SimpleNamespace
 
 import numpy as np
 import pandas as pd
@@ -15,12 +16,27 @@ from tests.master.bytecode_checks import compared_often
 def test_the_rows_of_an_unchanged_table_are_no_longer_listed(monkeypatch):
     rows = [{"id": n, "tags": None} for n in range(5000)]
     listed, get_referents = [], gc.get_referents
+    # How well real images last depends on what else lies in this process's memory.
+    monkeypatch.setattr(memory_images, "of", lambda _: SimpleNamespace(is_current=lambda: True))
     elements = compared_often(rows)
     monkeypatch.setattr(gc, "get_referents", lambda *objects: listed.append(0) or get_referents(*objects))
-    monkeypatch.setattr(memory_images.Image, "is_current", lambda _: True)  # other objects may lie between
-    assert all(elements.are_same() for _ in range(20))
-    listed.clear()
     assert elements.are_same() and not listed
+
+
+def test_an_image_shows_a_change():
+    row = {"id": 1}
+    image = memory_images.of([row])
+    assert image.is_current()
+    row["id"] = 1.0
+    assert not image.is_current()
+
+
+def test_images_that_do_not_last_become_rare(monkeypatch):
+    made = []
+    monkeypatch.setattr(memory_images, "of", made.append)
+    elements = compared_often([])
+    assert all(elements.are_same() for _ in range(1000))
+    assert 0 < len(made) < 10
 
 
 def test_other_bytes_with_the_same_elements_are_no_change():

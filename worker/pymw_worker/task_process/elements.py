@@ -109,6 +109,8 @@ class _Block(object):
         self._addresses = None
         self._image = None  # of a moment at which the containers had these elements
         self._comparisons = 0  # since the last image
+        self._pause = _WORTH_IMAGE  # how many of them the next image waits for
+        self._spared = 0  # how many of them that image has answered
 
     def note_addresses(self):
         """Prepare for quicker comparisons."""
@@ -119,16 +121,23 @@ class _Block(object):
         self._comparisons += 1
         image = self._image  # another thread may compare, too
         if image is not None and image.is_current():
+            self._spared += 1
             return True
-        self._image = image = None
-        if self._comparisons >= _WORTH_IMAGE and self._for_image and self._addresses:
-            self._comparisons = 0
-            image = memory_images.of(self._for_image)
+        self._image = None
+        image = self._new_image()
         if not self._has_same_elements():
             return False
         if image is not None and image.is_current():
             self._image = image
         return True
+
+    def _new_image(self):
+        """Return an image if one is due. They become rare while they don't repay their cost."""
+        if self._comparisons < self._pause or not (self._for_image and self._addresses):
+            return None
+        self._pause = _WORTH_IMAGE if self._spared >= _WORTH_IMAGE else 2 * self._pause
+        self._comparisons = self._spared = 0
+        return memory_images.of(self._for_image)
 
     def _has_same_elements(self):
         elements = self._elements_now()

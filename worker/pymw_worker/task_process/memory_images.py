@@ -14,6 +14,7 @@ import sys
 
 _WORD = 8  # bytes
 _GAP = 512  # bytes between two ranges that are read with them. It is less than a page, so they are mapped.
+_MOST_VIEWS = 128  # of an image; more take longer than listing the elements
 _MANAGED_DICT = 1 << 4  # the flag of a class whose instances have their dictionary four words before their id
 _HEAP_TYPE = 1 << 9  # the flag of a class that was made at run time
 _STORAGE_WORD = {list: 3, set: 5, dict: 4}  # which word of a head points to the storage
@@ -54,13 +55,15 @@ class _Memory(object):
 
 
 class Image(object):
-    """The memory of some containers at one moment. Raises ValueError if it cannot be copied now."""
+    """The memory of some containers at one moment. Raises ValueError if a copy is impossible or useless."""
 
     def __init__(self, memory, containers):
         self._containers = containers  # their heads must stay
         heads = memory.views(map(_head_of, containers))
         of_heads = list(map(bytes, heads))  # novm
         storage = memory.views(filter(None, [_storage_of(memory, each) for each in containers]))
+        if len(heads) + len(storage) > _MOST_VIEWS:
+            raise ValueError("the containers are scattered")
         # These iterators are lazy, so that one call compares the heads and copies the storage.
         verdict = map(all, [map(bytes.startswith, of_heads, heads)])  # novm
         readable = itertools.chain.from_iterable(itertools.compress([storage], verdict))  # novm

@@ -104,7 +104,7 @@ class RunDispatcher(Dispatcher):
         self._is_leaving = self._has_retries = False
         self._promise = promise.Promise(self._store, self._bind)
         self._changes = 0  # counts the calls that are submitted or cancelled
-        self._is_gathering = False  # whether a call of an earlier program's job with several has just come
+        self._is_gathering = False  # whether a call that is collected, or in an earlier group, has just come
         self._cancelled_earlier: list[Task] = []  # whose jobs of an earlier program have not been adopted
         self._is_stale = False  # whether the store may lack changes of tasks that are submitted again
         self._left_calls = LeftCalls(self._store.shown_folder, self._note_marks)
@@ -272,6 +272,7 @@ class RunDispatcher(Dispatcher):
         record.number, record.arguments = stored.number, None
         if self.is_program and self._collected.has(stored):
             record.is_collected, record.has_value = True, stored.has_value
+            self._is_gathering = True
             return super().add(task)
         if stored.state in (store.FINISHED, store.FAILED) and self._give_back(task, stored):
             return task
@@ -506,7 +507,7 @@ class RunDispatcher(Dispatcher):
         return Dependence(queued, tuple(reasons)) + of_interface if unfinished else Dependence()
 
     def _turn(self) -> None:
-        """Wait while calls of earlier jobs arrive: a job's result is read for each portion of its calls."""
+        """Wait while calls of earlier jobs arrive: each portion costs a reading of its job, and a write."""
         if self._is_gathering:
             self._is_gathering = False
             time.sleep(_QUIET)

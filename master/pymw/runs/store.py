@@ -198,6 +198,7 @@ class Store:
         self._given_folder = folder
         with error_context(folder, "written"):
             self.folder = folder.absolute()  # the program may change its directory
+        self._log_path = self.folder / f"{run_folder.DATABASE}-wal"
         self._reading, self._writing = threading.Lock(), threading.Lock()
         self._lock = run_folder.Lock(folder)
         self.interrupted: dict[int, float] = {}
@@ -231,7 +232,7 @@ class Store:
     def _log_number(self) -> int:
         """Return the inode number of the log; 0 if the file has been deleted."""
         try:
-            return (self.folder / f"{run_folder.DATABASE}-wal").stat().st_ino
+            return self._log_path.stat().st_ino
         except FileNotFoundError:
             return 0
 

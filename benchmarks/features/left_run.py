@@ -50,6 +50,7 @@ def leave(lab: Path, calls: int) -> None:
 
         def _report_ended(self, jobs: Any) -> None:
             super()._report_ended([] if self.is_away else jobs)
+            self.is_away = self.is_away or bool(jobs)  # at once: submitting a large map takes long
 
         def _report_delivered(self, jobs: Any) -> None:
             super()._report_delivered([] if self.is_away else jobs)
@@ -58,9 +59,7 @@ def leave(lab: Path, calls: int) -> None:
     logging.getLogger("pymw").addHandler(promise)
     master = pymw.Master(interface, run="sweep", progress=False)
     try:
-        values = master.map(square, range(calls), timeout=PATIENCE)
-        next(values)
-        interface.is_away = True
+        _values = master.map(square, range(calls), timeout=PATIENCE)  # dropping it would cancel the calls
         if not promise.given.wait(PATIENCE):
             raise SystemExit("the project has not got all calls in time")
     finally:

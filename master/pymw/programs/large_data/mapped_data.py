@@ -27,6 +27,7 @@ from weakref import WeakSet
 
 from pymw.programs.large_data.array_memory import address_of, bytes_of, owner_of
 from pymw.programs.large_data.data_file import DataFile
+from pymw.programs.large_data.mapped_files import is_mapped_from
 from pymw.programs.large_data.stored_data import LEAST, Store, Stored, Submission
 from pymw.programs.pickles.pickled_call import PickledCall
 
@@ -214,7 +215,7 @@ def _is_in_shared_file(array: Any) -> bool:
         return False
     if memmap.mode == "c" or memmap.filename is None:  # copy-on-write, or a file without a name
         return False
-    return Path(memmap.filename).is_file() and array.size > 0
+    return array.size > 0 and is_mapped_from(Path(memmap.filename), memmap.base, address_of(memmap))
 
 
 def _reduce_memmap(array: Any) -> Any:

@@ -74,3 +74,22 @@ def test_a_record_arrives_although_one_of_its_objects_cannot(tmp_path):
     (tmp_path / "program.py").write_text(EXTRA_PROGRAM)
     subprocess.run([sys.executable, "program.py"], cwd=tmp_path, timeout=120, check=True)
     assert (tmp_path / "all.log").read_text() == "failed <urlopen error short> (2, 3)\n"
+
+
+LOOKING_PROGRAM = """
+import logging, pymw
+logging.basicConfig()
+
+def work():
+    (handler,) = logging.root.handlers
+    handler.stream.flush()
+    return isinstance(handler, logging.StreamHandler)
+
+with pymw.Master(1) as master:
+    assert master.submit(work).result()
+"""
+
+
+def test_a_task_finds_a_stream_handler_where_its_program_has_one(tmp_path):
+    (tmp_path / "program.py").write_text(LOOKING_PROGRAM)
+    subprocess.run([sys.executable, "program.py"], cwd=tmp_path, timeout=120, check=True)

@@ -52,7 +52,7 @@ def _is_of_pytest(handler: logging.Handler) -> bool:
 
 def _is_of_task(handler: logging.Handler) -> bool:
     # By name, because a bundle may bring its own copy of that module.
-    return type(getattr(handler, "stream", None)).__name__ == loggers._CurrentStream.__name__
+    return type(getattr(handler, "stream", None)).__name__ == loggers.CurrentStream.__name__
 
 
 @pytest.fixture(autouse=True, scope="module")

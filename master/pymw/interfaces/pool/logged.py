@@ -44,7 +44,7 @@ def forward(
         keep: Gets each record as text, for the task's stderr.
     """
     channel = _Channel(send, keep, is_stderr_shown_later=levels is None)
-    logger_settings.send_with(partial(_Sender, channel))
+    logger_settings.send_with(partial(_StreamSender, channel))
     if levels:  # also for an initializer, and for functions that get no settings
         for name, level in levels.items():
             logging.getLogger(name).setLevel(level)
@@ -150,3 +150,11 @@ class _Sender(logging.Handler):
             return self.format(record)
         except ValueError:  # the format has a field that only a filter in the program adds
             return logging.Formatter().format(record)
+
+
+class _StreamSender(_Sender, logging.StreamHandler):  # type: ignore[type-arg]
+    """Looks like the usual handlers: code seeks a StreamHandler before it adds one, or uses its stream."""
+
+    def __init__(self, channel: _Channel, is_console: bool) -> None:
+        super().__init__(channel, is_console)
+        self.stream = logger_settings.CurrentStream("stderr")

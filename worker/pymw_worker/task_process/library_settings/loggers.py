@@ -116,7 +116,7 @@ def _watch_import():
 repeated_imports.watchers.append(_watch_import)
 
 
-class _CurrentStream(object):
+class CurrentStream(object):
     """Writes to the sys.stdout or sys.stderr that is current at each message."""
 
     def __init__(self, name):
@@ -178,7 +178,7 @@ def _configure(logging, logger, state):
         elif description[:3] in replaced:  # two files would give each line twice on stderr
             continue
         else:
-            handler = logging.StreamHandler(_CurrentStream(stream_name))  # novm
+            handler = logging.StreamHandler(CurrentStream(stream_name))  # novm
             replaced.append(description[:3])
         if not own:
             handler.pymw_stands_for = stream_name, target

@@ -5,7 +5,7 @@ nothing has a signature or a URL, and the outputs are sticky, because a client d
 can't upload and isn't told to keep.
 """
 
-import secrets
+import os
 import shutil
 import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -81,7 +81,7 @@ def lay_out(folder: Path, app_version: Path, job: Job, checkpoint_seconds: int =
         for name, data in job.inputs.items():
             (project / f"{TASK}_{name}").write_bytes(data)
         (folder / PASSWORD_FILE).touch(mode=0o600)
-        (folder / PASSWORD_FILE).write_text(secrets.token_hex(16))
+        (folder / PASSWORD_FILE).write_text(os.urandom(16).hex())
         account = _elements({"master_url": PROJECT_URL, "authenticator": 0, "project_name": PROJECT})
         (folder / f"account_{PROJECT_FOLDER.name}.xml").write_text(f"<account>{account}</account>\n")
         (folder / "cc_config.xml").write_text(_configuration())

@@ -12,7 +12,6 @@ import contextlib
 import functools
 import os
 import platform
-import secrets
 import subprocess
 import sys
 import tempfile
@@ -106,7 +105,7 @@ def _new_folder(parent: Path | None) -> Path:
         return Path(tempfile.mkdtemp(prefix=prefix, dir=parent))
     prefix = f".{prefix}"
     _remove_left(parent, prefix)
-    folder = parent.absolute() / f"{prefix}{secrets.token_hex(4)}"
+    folder = parent.absolute() / f"{prefix}{os.urandom(4).hex()}"
     # Its files will be moved into the parent. On Windows they inherit this folder's permissions and keep
     # them, and since Python 3.12.4 the mode 0o700, which mkdtemp uses, makes those private.
     folder.mkdir(0o777 if sys.platform == "win32" else 0o700)

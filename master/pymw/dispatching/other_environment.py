@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import os
 import re
-import secrets
 import shutil
 from pathlib import Path
 
@@ -43,7 +42,7 @@ def is_of_surroundings(name: str) -> bool:
 
 def describe(directory: Path) -> None:
     """Write the program's environment into the private directory of its checkpoints. Raises OSError."""
-    salt = secrets.token_hex(16)
+    salt = os.urandom(16).hex()
     variables = process_environment.copy()
     compared = {name: value for name, value in variables.items() if not _NOT_COMPARED.fullmatch(name)}
     description = program_environment.Description(

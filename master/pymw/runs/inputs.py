@@ -12,7 +12,7 @@ block of entries. Many calls may have read the same files, so a long block is sa
 from __future__ import annotations
 
 import json
-import secrets
+import os
 import time
 from collections.abc import Callable, Container, Iterable, Iterator
 from contextlib import suppress
@@ -90,7 +90,7 @@ class Inputs:
         self._recorder = recorder
         salt = kept.setting(_SALT)
         if not salt:
-            salt = secrets.token_hex(16)
+            salt = os.urandom(16).hex()
             kept.set(_SALT, salt)
         self._program = surroundings.Observer(salt)
         self._disk = Disk(kept, recorder)

@@ -16,7 +16,6 @@ import hashlib
 import logging
 import os
 import re
-import secrets
 import socket
 import sqlite3
 import subprocess
@@ -81,7 +80,7 @@ class Claim:
         """Leave a claim in this folder; other users see it unless it is private. Raises HeldElsewhere."""
         computer = this_computer(folder.parent)
         flags = f"{computer.is_boot_invented:d}{computer.has_local_disk:d}"
-        self._path = folder / f"{computer.boot}-{flags}-{secrets.token_hex(4)}-{computer.name}"
+        self._path = folder / f"{computer.boot}-{flags}-{os.urandom(4).hex()}-{computer.name}"
         self._handle: int | None = None
         self._process = os.getpid()
         # Not an Event: the garbage collector may call `release` in a thread that is inside its `wait`.

@@ -9,7 +9,6 @@ import contextlib
 import ctypes
 import os
 import re
-import secrets
 import shutil
 import sqlite3
 from collections.abc import Iterable, Iterator
@@ -76,7 +75,8 @@ class NewFile:
     def __init__(self, path: Path) -> None:
         """Open the file for writing, in the folder of `path`, its final name."""
         self._path = path
-        self._temporary = path.with_name(f"{path.name}.{secrets.token_hex(4)}.tmp")
+        # Not with the module secrets, because many programs have their own secrets.py.
+        self._temporary = path.with_name(f"{path.name}.{os.urandom(4).hex()}.tmp")
         # No other user can read a secret, not even at first.
         self.file = open(self._temporary, "xb", opener=lambda name, flags: os.open(name, flags, PRIVATE))  # noqa: SIM115
 

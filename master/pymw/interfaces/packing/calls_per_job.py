@@ -11,10 +11,9 @@ whose calls are dealt out (dealing.py): a wave keeps all processors busy, howeve
 from __future__ import annotations
 
 import math
-import statistics
 import time
 from collections import deque
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
 from itertools import islice, takewhile
 from typing import NamedTuple
@@ -177,7 +176,7 @@ class Sizes:
         pace = self.pace
         if not pace.seconds:
             return 1
-        if_shared = max(limits.turn, _LONGEST_IF_SHARED * statistics.median_low(self._recurring_costs))
+        if_shared = max(limits.turn, _LONGEST_IF_SHARED * _low_median(self._recurring_costs))
         longest = min(limits.seconds, _LONGEST * self.cost, if_shared)
         most = min(self._most, pace.calls_in(longest))
         most = min(most, max(pace.most, pace.calls_in(_SHORT)))
@@ -202,7 +201,7 @@ class Sizes:
             call_seconds = seconds
         else:
             self._costs.append(max(_LEAST_SECONDS, seconds - call_seconds))
-        self.cost = statistics.median_low(self._costs)
+        self.cost = _low_median(self._costs)
         self._note_recurring(_Cost(computer, self._costs[-1]))
         call_seconds = max(_LEAST_SECONDS, call_seconds)
         self.pace.note(calls, call_seconds, size)
@@ -394,3 +393,8 @@ def fitting(waiting: Iterable[tuple[Task, float]], planned: int, limits: Limits)
         taken.append(task)
         taken_bytes = size + files.size + data.size
     return Calls(taken, JobSize(len(taken), planned, taken_bytes)) if taken else None
+
+
+def _low_median(numbers: Collection[float]) -> float:
+    """Do what statistics.median_low does: many programs have their own statistics.py."""
+    return sorted(numbers)[(len(numbers) - 1) // 2]

@@ -6,7 +6,6 @@ import ipaddress
 import os
 import platform
 import random
-import statistics
 import sys
 import time
 from collections.abc import Callable
@@ -88,7 +87,7 @@ def _random(made: random.Random, state: Any) -> None:
     made.setstate(state)
 
 
-def _normal(made: statistics.NormalDist, state: Any) -> None:
+def _normal(made: Any, state: Any) -> None:
     mean, deviation = state
     set_attributes(made, {"_mu": mean, "_sigma": deviation})
 

@@ -73,6 +73,37 @@ def test_a_generator_raises_from_the_second_submit_on_and_is_not_retried(master)
     assert [future.attempts for future in futures] == [1, 1, 1]
 
 
+def drawing_from_one_of(count):
+    rngs = [random.Random(seed) for seed in range(count)]
+    return script("def call(n): return rngs[n].random()", rngs=rngs)
+
+
+@pytest.mark.parametrize("chunksize", [None, 3])
+def test_calls_may_each_draw_from_their_own_generator_in_a_list(master, chunksize):
+    call = drawing_from_one_of(8)
+    values = list(master.map(call, range(6), chunksize=chunksize))
+    values += outcomes([master.submit(call, number) for number in (6, 7)])
+    assert values == [random.Random(seed).random() for seed in range(8)]
+    assert are_errors(outcomes([master.submit(call, 0)]), "through the function. Tasks") == [True]
+
+
+@pytest.mark.parametrize("chunksize", [None, 3])
+def test_calls_that_draw_from_the_same_generator_in_a_list_raise(master, chunksize):
+    got = list(master.map(drawing_from_one_of(4), [0, 1, 1], chunksize=chunksize, errors="return"))
+    assert got[0] == random.Random(0).random()
+    assert any(are_errors(got[1:], "a random generator"))
+
+
+@pytest.mark.slow
+def test_a_run_remembers_which_generators_of_a_list_its_calls_have_drawn_from(tmp_path):
+    source, seeds = "def call(n): return rngs[n % 3].random()", range(3)
+    for numbers, expected in ([0], [False]), ([0, 1, 3], [False, False, True]):
+        call = script(source, rngs=list(map(random.Random, seeds)))
+        with pymw.Master(1, run=tmp_path / "run") as master:
+            got = [outcomes([master.submit(call, number)])[0] for number in numbers]
+        assert are_errors(got, "a random generator") == expected
+
+
 def test_equal_generators_that_the_program_creates_on_purpose_do_not_raise(master):
     class Model:
         def __init__(self):
@@ -98,6 +129,20 @@ def test_writes_to_a_memmap_arrive_from_own_cores(tmp_path):
     with pymw.Master(1) as master:
         list(master.map(call, range(2), [np.asarray(whole)[2:]] * 2))
     assert whole.tolist() == [1, 2, 1, 2]
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux lists the files of mappings")
+@pytest.mark.parametrize("keeps_backup", [False, True])
+def test_a_memmap_keeps_its_numbers_when_another_file_has_taken_its_name(master, tmp_path, keeps_backup):
+    path = tmp_path / "state.npy"
+    np.save(path, np.ones(4))
+    old = np.load(path, mmap_mode="r")
+    assert master.submit(sum, old).result(SOON) == 4
+    if keeps_backup:
+        path.rename(tmp_path / "backup.npy")
+    np.save(tmp_path / "next.npy", np.zeros(4))
+    (tmp_path / "next.npy").replace(path)
+    assert master.submit(sum, old).result(SOON) == 4
 
 
 def test_a_check_that_has_no_time_is_made_before_the_values_leave(monkeypatch):

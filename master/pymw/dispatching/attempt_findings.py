@@ -10,6 +10,7 @@ from collections.abc import Container
 from pathlib import Path
 
 from pymw_worker.files import evidence
+from pymw_worker.task_process import call_checks
 
 from pymw.files.returning import file_report
 from pymw.files.returning.differences import Differences
@@ -69,6 +70,15 @@ class AttemptFindings:
         self, end: Ending, report: FileReport, needed: list[Path], ignored: Container[str]
     ) -> list[Reason]:
         return self._differences.reasons(self._task, end, report, needed, ignored)
+
+    def may_be_of_several_calls(self, finding: str, name: str) -> bool:
+        """Return False if one of the `proven` is known to concern only one of the task's calls."""
+        if self._task.chunk is None or self._task.chunk.calls == 1:
+            return False
+        if not self._of_calls or (finding, name) in self._findings.proven:
+            return True
+        line = f"{call_checks.REPORT}{finding} {name}\n"
+        return sum(line in lines.replace("\r", "") for lines in self._of_calls) > 1
 
     def failing_calls(self, wrong: set[tuple[str, str]]) -> list[int] | None:
         """Return the positions of a chunk's calls that fail, given the `proven` that do; None for all."""

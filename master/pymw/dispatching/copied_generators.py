@@ -5,12 +5,16 @@
 
 Generators count as the same only if they are one object in one state. Programs create equal ones on purpose,
 as in `Model(alpha, RandomState(0))`, and then a loop has equal numbers, too.
+
+If a call has drawn from only a few of a variable's generators, as in `RNGS[i].normal()`, nothing is assumed
+of other calls. It repeats numbers only if one of them has really drawn from the same generator.
 """
 
 from __future__ import annotations
 
 import threading
 from collections.abc import Callable, Hashable
+from itertools import islice
 from typing import Any
 from weakref import WeakKeyDictionary
 
@@ -18,8 +22,9 @@ from pymw_worker.task_process import call_checks
 
 from pymw.dispatching.time_left import TaskSources
 from pymw.interfaces.base import Task
+from pymw.tasks.findings import generator_position, shown_name
 
-_MAX_REMEMBERED = 1000
+_MAX_REMEMBERED = 1000  # besides as many as the largest variable has
 
 _Generators = dict[Hashable, Any]  # by what tells each, in its present state, from all others
 
@@ -37,6 +42,7 @@ class CopiedGenerators:
         self._sources = sources
         self._lock = threading.Lock()
         self._drawn: dict[Hashable, object] = {}  # holds each generator, so that no other one gets its id
+        self._room = _MAX_REMEMBERED
         self._of_tasks: WeakKeyDictionary[Task, dict[str, _Generators]] = WeakKeyDictionary()
 
     def note_new(self, task: Task) -> None:
@@ -44,12 +50,15 @@ class CopiedGenerators:
         program = task.bundle.program if task.bundle is not None else None
         if program is not None and program.generators:
             self._of_tasks[task] = program.generators
+            self._room = max(self._room, _MAX_REMEMBERED + max(map(len, program.generators.values())))
 
     def repeats_numbers(self, task: Task, name: str) -> bool:
         """Note that a task has drawn through a variable; return whether another call has the same numbers."""
         if name == call_checks.ARGUMENT:  # it is checked only if an earlier call has had it
             return True
         generators = self._generators_of(task, name)
+        if generator_position(name) is not None:
+            return not self._add(generators)
         is_in_map = self._has_other_calls(task)
         with self._lock:
             if not self._drawn.keys().isdisjoint(generators):
@@ -68,7 +77,7 @@ class CopiedGenerators:
         with self._lock:
             are_new = self._drawn.keys().isdisjoint(generators)
             self._drawn.update(generators)
-            while len(self._drawn) > _MAX_REMEMBERED:
+            while len(self._drawn) > self._room:
                 del self._drawn[next(iter(self._drawn))]
         return are_new
 
@@ -87,4 +96,9 @@ class CopiedGenerators:
 
     def _generators_of(self, task: Task, name: str) -> _Generators:
         """Return the program's generators in a variable. `pymw retry` knows only the variable's name."""
-        return self._of_tasks.get(task, {}).get(name) or {name: None}
+        of_task = self._of_tasks.get(task, {})
+        position = generator_position(name)
+        if position is None:
+            return of_task.get(name) or {name: None}
+        of_variable = of_task.get(shown_name(name), {})
+        return dict(islice(of_variable.items(), position, position + 1)) or {name: None}

@@ -18,7 +18,7 @@ from pymw.interfaces.base import Interface, Task
 from pymw.programs.settings.packing import SET_BY_WORKER
 from pymw.tasks import log_facts, wrong_values
 from pymw.tasks.ending import Ending
-from pymw.tasks.findings import shown_name
+from pymw.tasks.findings import generator_position, stored_name
 from pymw.tasks.reasons import Cause, Reason
 
 
@@ -44,7 +44,7 @@ class ProvenDoubts:
             if not self._differs(task, finding, name):
                 continue
             reason = task_findings.reason_for(task.work.name, finding, name)
-            is_wrong = error is None and self._makes_wrong(task, end, finding, name)
+            is_wrong = error is None and self._makes_wrong(task, end, found, finding, name)
             if is_wrong:
                 reasons.append(reason)
                 wrong.add((finding, name))
@@ -63,7 +63,7 @@ class ProvenDoubts:
             return len(sys.argv) > 1 and self._interface.on_volunteers and not task.options.shared_disk
         return True
 
-    def _makes_wrong(self, task: Task, end: Ending, finding: str, name: str) -> bool:
+    def _makes_wrong(self, task: Task, end: Ending, found: AttemptFindings, finding: str, name: str) -> bool:
         if finding not in (call_checks.COPIED_GENERATOR, call_checks.USED_GENERATOR):
             return True
         # The only process of a pool keeps its variables, so each call continues the sequence.
@@ -72,7 +72,9 @@ class ProvenDoubts:
             return False
         if self._generators.repeats_numbers(task, name) or finding == call_checks.USED_GENERATOR:
             return True
-        draws = [*end.facts.get(log_facts.DRAWS, "").splitlines(), shown_name(name)]
+        if generator_position(name) is not None and found.may_be_of_several_calls(finding, name):
+            return True
+        draws = [*end.facts.get(log_facts.DRAWS, "").splitlines(), stored_name(name)]
         end.facts = {**end.facts, log_facts.DRAWS: "\n".join(draws)}
         return False
 

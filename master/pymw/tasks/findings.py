@@ -33,8 +33,8 @@ _KINDS_OF_PROVEN = "|".join((*call_checks.PROVEN, *findings.PROVEN))
 _PROVEN = re.compile(rf"{re.escape(call_checks.REPORT)}({_KINDS_OF_PROVEN}) (.*?)\r?\n")
 _MOST_PROVEN = 200
 _MOST_LINES = 50_000  # after which a job's later logs add none: a volunteer can send any number
-# A name in a finding can only be that of a variable, or a few words.
-_NAME = re.compile(r"[\w.<>]{1,100}|an argument|the function")
+# A name in a finding can only be that of a variable, or a few words. A generator's position may follow.
+_NAME = re.compile(rf"([\w.<>]{{1,100}}|an argument|the function)(?:{call_checks.NUMBER}([0-9]{{1,9}}))?")
 _LOADED = f"{call_checks.REPORT}{call_checks.LOADED_MODULE} "
 _INCIDENTAL = f"{file_watch.LINE}{evidence.INCIDENTAL} 0 "
 _LEFT_BY_CALL = re.compile(rf"{IN_CALLS}[0-9-]+: {file_watch.LINE}{evidence.LEFT} 0 (.*?)\r?\n")
@@ -125,4 +125,16 @@ def separate(stderr: str) -> tuple[str, Findings | None]:
 
 def shown_name(name: str) -> str:
     """Return the name in a finding, unless it is not fit for a message."""
-    return name if _NAME.fullmatch(name) else "a variable"
+    match = _NAME.fullmatch(name)
+    return match[1] if match else "a variable"
+
+
+def stored_name(name: str) -> str:
+    """Return the same, but with the position of a generator."""
+    return name if _NAME.fullmatch(name) else shown_name(name)
+
+
+def generator_position(name: str) -> int | None:
+    """Return which of its variable's generators a finding is about; None for all."""
+    match = _NAME.fullmatch(name)
+    return int(match[2]) if match and match[2] else None

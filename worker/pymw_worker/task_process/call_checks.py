@@ -45,6 +45,7 @@ LOADED_MODULE = "loaded-module"  # not a difference: a run compares these. The n
 PROVEN = (COPIED_GENERATOR, USED_GENERATOR, SHARED_ARRAY, SPOILED_CALL)
 
 ARGUMENT = "an argument"  # the name of what is not in a variable
+NUMBER = " #"  # stands between the name of a variable with several generators and the position of one
 
 # The names of the settings that library_settings/table.py does not have:
 DIRECTORY, ENVIRONMENT, IMPORT_PATH, UMASK = "os.chdir", "os.environ", "sys.path", "os.umask"
@@ -339,15 +340,31 @@ class _Process(object):
     def run(self, checks, after_seeding=False, calls=None):
         """Report the findings of some checks, as `report` does; return the names in these findings."""
         began = time.time()
-        names = []
+        names, with_evidence = [], {}
         for check in checks:
             if after_seeding:
                 check.excuse_seeding()
-            if _has_evidence(check) and check.name not in names:
-                names.append(check.name)
-                report(check.finding, check.name, calls)
+            if _has_evidence(check):
+                if check.name not in with_evidence:
+                    names.append(check.name)
+                with_evidence.setdefault(check.name, []).append(check)
+        for name in names:
+            for finding, reported_name in self._findings(name, with_evidence[name]):
+                report(finding, reported_name, calls)
         self._seconds += time.time() - began
         return names
+
+    def _findings(self, name, with_evidence):
+        """Return the findings about one variable, each with the name to report.
+
+        A call that leaves most of a variable's generators alone may have its own, as in `RNGS[i].normal()`.
+        Only the master knows whether another call has drawn from these, so it is told their positions.
+        """
+        generators = [check for check in self.checks.get(name, ()) if isinstance(check, CopiedGenerator)]
+        drawn = [check for check in with_evidence if check in generators]
+        if len(drawn) < len(with_evidence) or 2 * len(drawn) > len(generators):
+            return [(with_evidence[0].finding, name)]
+        return [(check.finding, "%s%s%d" % (name, NUMBER, generators.index(check))) for check in drawn]
 
 
 _process = _Process()

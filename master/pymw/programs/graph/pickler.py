@@ -36,6 +36,7 @@ from pymw.programs.own_modules.by_value import is_by_value, is_handmade
 from pymw.programs.own_modules.module_origin import is_of_pymw, is_own
 from pymw.programs.pickles import cloudpickle_layout, own_annotations, pickling, plain_classes, rebuilding
 from pymw.programs.pickles.cells import cell_contents
+from pymw.programs.pickles.library_objects import is_random_generator
 from pymw.programs.pickles.pickled_call import PickledCall
 from pymw.programs.pickles.rebuilding import CACHED_FUNCTION
 from pymw.programs.pickles.reductions import with_state_setter
@@ -108,7 +109,12 @@ class GraphPickler(pickling.WorkerPickler):
 
     def written_objects(self) -> dict[int, Any]:
         """Return all objects that it has written, by id. A storage counts even if only a part is sent."""
-        objects = {object_id: obj for object_id, (_, obj) in self.memo.copy().items()}
+        memo = self.memo.copy()
+        objects = {object_id: obj for object_id, (_, obj) in memo.items()}
+        # The memo's order is by chance, but a run remembers a variable's generators by their positions.
+        if not self._for_arguments and (kinds := set(filter(is_random_generator, self.references.types))):
+            for _, generator in sorted(entry for entry in memo.values() if type(entry[1]) in kinds):
+                objects[id(generator)] = objects.pop(id(generator))
         objects.update(self._tensors.storages)
         return objects
 

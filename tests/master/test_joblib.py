@@ -40,6 +40,18 @@ def test_scikit_learn_finds_the_same_with_and_without_the_backend():
         assert np.array_equal(found, search.fit(data, classes).cv_results_["mean_test_score"])
 
 
+@pytest.mark.filterwarnings("ignore:.* uses a random generator")
+def test_only_a_library_may_pass_one_generator_to_all_its_calls():
+    from sklearn.decomposition import LatentDirichletAllocation
+    from sklearn.utils import resample
+
+    model = LatentDirichletAllocation(2, max_iter=1, random_state=0, n_jobs=2)
+    assert model.fit(np.ones((6, 3))).components_.shape == (2, 3)
+    shared = np.random.RandomState(0)
+    with pytest.raises(pymw.DoubtError, match="a random generator"):
+        joblib.Parallel()(joblib.delayed(resample)([1, 2, 3], random_state=shared) for _ in range(3))
+
+
 def test_calls_run_in_processes_that_the_next_call_uses_again():
     pids = [set(joblib.Parallel()(joblib.delayed(os.getpid)() for _ in range(20))) for _ in range(2)]
     assert os.getpid() not in pids[0] | pids[1]

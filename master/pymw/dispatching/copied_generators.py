@@ -35,11 +35,17 @@ class CopiedGenerators:
     Args:
         unfinished: Returns the tasks that have not ended.
         sources: The master's maps.
+
+    Attributes:
+        called_by_libraries: The names of the functions whose calls a library has given to joblib. It may pass
+            all one generator, as scikit-learn's LatentDirichletAllocation does, which the user cannot change.
+            The values are those that its authors get from joblib's own processes.
     """
 
     def __init__(self, unfinished: Callable[[], list[Task]], sources: TaskSources) -> None:
         self._unfinished = unfinished
         self._sources = sources
+        self.called_by_libraries: set[str] = set()
         self._lock = threading.Lock()
         self._drawn: dict[Hashable, object] = {}  # holds each generator, so that no other one gets its id
         self._room = _MAX_REMEMBERED
@@ -55,7 +61,7 @@ class CopiedGenerators:
     def repeats_numbers(self, task: Task, name: str) -> bool:
         """Note that a task has drawn through a variable; return whether another call has the same numbers."""
         if name == call_checks.ARGUMENT:  # it is checked only if an earlier call has had it
-            return True
+            return task.work.name not in self.called_by_libraries
         generators = self._generators_of(task, name)
         if generator_position(name) is not None:
             return not self._add(generators)

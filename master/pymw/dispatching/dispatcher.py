@@ -120,6 +120,7 @@ class Dispatcher(Owner):
     Attributes:
         counts: Its tasks by outcome.
         sources: The maps, which may submit more tasks.
+        generators: The random generators that its calls have drawn from.
         width: How many tasks the interface runs at once.
         keeps_running: Whether a task counts as running as soon as the interface has it.
         display: The progress bar, which ends with the dispatcher; None if there is none.
@@ -152,8 +153,8 @@ class Dispatcher(Owner):
         self._differences = Differences(workers, self._files.in_place)
         self._shared_files = SharedFiles()
         self.findings = TaskFindings()
-        self._generators = CopiedGenerators(self.tasks, self.sources)
-        self._proven = ProvenDoubts(interface, self.findings, self._generators)
+        self.generators = CopiedGenerators(self.tasks, self.sources)
+        self._proven = ProvenDoubts(interface, self.findings, self.generators)
         self._unread = UnreadFailures()
         self._repairer: Repairer | None = None
         self._repetitions: Repetitions | None = None
@@ -616,7 +617,7 @@ class Dispatcher(Owner):
     def identify(self, task: Task, args: tuple[Any, ...], kwargs: dict[str, Any], files: bytes = b"") -> None:
         """Complete a new task; `files` is the key of the files that it names. Raises FunctionError."""
         options, work = task.options, task.work
-        self._generators.note_new(task)
+        self.generators.note_new(task)
         task.chunk = call_counts.chunk_of(task, args)
         # Tasks of the worker, which has the runtimes, run in another folder unless they share the disk.
         is_elsewhere = self._interface.has_runtimes and not options.shared_disk

@@ -67,6 +67,8 @@ class _Pool(Executor):
     def submit_chunk(self, batch: Any) -> Chunk | None:
         """Submit a batch of several calls as one task; return None if its calls need `submit_each`."""
         self._dispatcher.note_joblib_functions(function for function, _, _ in batch.items)
+        if joblib_batches.is_made_by_library(batch):
+            self._dispatcher.generators.called_by_libraries.add(joblib_batches.name_of(batch))
         if len(batch) == 1 or self._looks_at_named_files(self._options) or self._failure is not None:
             return None
         name = joblib_batches.name_of(batch)

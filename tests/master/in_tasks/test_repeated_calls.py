@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 from pymw.interfaces.pool import returned
-from pymw_worker.task_process import announcements, compiled_code, effects
+from pymw_worker.task_process import announcements, compiled_code, effects, waiting
 from pymw_worker.task_process.elements import Elements
 
 from tests.master.programs import write
@@ -141,6 +141,14 @@ report(call)
 """
     values, begun, _ = calls_of(tmp_path, text, interface)
     assert (values, begun.count("long")) == (RIGHT, 1)
+
+
+def test_a_tick_in_a_short_sleep_counts_as_one_in_its_caller():
+    def frame_of(module, caller=None):
+        return types.SimpleNamespace(f_globals=vars(module), f_back=caller)
+
+    assert not waiting._is_ours(frame_of(announcements, frame_of(announcements, frame_of(json))))
+    assert waiting._is_ours(frame_of(announcements, frame_of(compiled_code)))
 
 
 @pytest.mark.slow

@@ -245,4 +245,7 @@ def _on_tick(number, frame):
 
 
 def _is_ours(frame):
+    # A loop of short sleeps gets all its ticks in the substitute, so the caller of that decides.
+    while frame.f_globals is vars(announcements) and frame.f_back is not None:
+        frame = frame.f_back
     return str(frame.f_globals.get("__name__")).startswith(("pymw.", "pymw_worker."))

@@ -58,3 +58,16 @@ def test_a_shell_finds_the_task_s_python_and_its_other_words_stay(tmp_path, monk
         (tmp_path / name).chmod(0o755)
     words, variables = shell_pythons.prepared(["/bin/sh", "-c", line], tmp_path, {"PATH": "/nowhere"})
     assert subprocess.check_output(words, cwd=tmp_path, env=variables, text=True, timeout=60) == output
+
+
+@pytest.mark.parametrize(
+    ("given", "folder"),
+    [({b"PATH": b"/tools"}, "/tools"), ({"PATH": Path("/tools")}, "/tools"), ({}, "/usr/local/bin")],
+)
+def test_a_shell_keeps_the_folders_of_any_environment_that_popen_takes(tmp_path, monkeypatch, given, folder):
+    (tmp_path / names.SCRATCH).mkdir()
+    monkeypatch.setenv(names.SLOT_VARIABLE, str(tmp_path))
+    monkeypatch.setattr(os, "defpath", "/nowhere")  # so that Python is missing on every computer
+    words, variables = shell_pythons.prepared(["/bin/sh", "-c", "echo $PATH"], tmp_path, given)
+    path = subprocess.check_output(words, env=variables, text=True, timeout=60)
+    assert folder in path.strip().split(":")

@@ -76,7 +76,7 @@ def find(program, folder, variables):
     """Return the path of a program that the task may run; None if there is none."""
     folders = [""]
     if not os.path.dirname(program):
-        folders = (os.environ if variables is None else variables).get("PATH", os.defpath).split(os.pathsep)
+        folders = search_path(variables, os.defpath).split(os.pathsep)
     suffixes = [""]
     if os.name == "nt":
         folders, suffixes = [""] + folders, [".exe", ""]
@@ -86,6 +86,16 @@ def find(program, folder, variables):
             if _start_of(path) is not None and original(os.access)(path, os.X_OK):  # it ignores the sandbox
                 return path
     return None
+
+
+def search_path(variables, default):
+    """Return an environment's PATH as a string. Popen also takes bytes and paths as names and values."""
+    if variables is None:
+        return os.environ.get("PATH", default)
+    for name in variables:
+        if as_string(name) == "PATH":
+            return as_string(variables[name])
+    return default
 
 
 def _start_of(path):

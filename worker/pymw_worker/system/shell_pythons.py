@@ -18,6 +18,7 @@ _USUAL_NAMES = ("python", "python3")
 _FOLDER = "pymw_pythons"  # among the temporary files
 _EXECUTABLE = 448  # 0o700
 _SHELLS = ("sh", "bash", "dash", "zsh")
+_PATH_OF_SHELLS = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"  # if they are given none
 _WORD = r"""(?:\\.|'[^']*'|"(?:\\.|[^"\\])*"|=\(|[^\s;&|()<>`'"\\])+"""
 _TOKEN = re.compile(r"#[^\n]*|<<|[<>][&|]?|[;&|()`\n]|" + _WORD, re.DOTALL)
 _SEPARATORS = (";", "&", "|", "(", "`", "\n")
@@ -43,9 +44,10 @@ def prepared(words, folder=None, variables=None):
     if not launchers:
         return words, variables
     # First, because a shell stops at a Python that the sandbox forbids.
-    path = launchers + os.pathsep + (os.environ if variables is None else variables).get("PATH", os.defpath)
+    path = launchers + os.pathsep + interpreters.search_path(variables, _PATH_OF_SHELLS)
     if variables is not None:
-        return words, dict(variables, PATH=path)
+        others = [item for item in variables.items() if interpreters.as_string(item[0]) != "PATH"]
+        return words, dict(others, PATH=path)
     os.putenv("PATH", path)  # children inherit it, and the task's own os.environ stays as it is
     return words, None
 

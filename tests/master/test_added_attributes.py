@@ -420,6 +420,32 @@ def test_a_returned_subclass_of_a_number_keeps_its_class(portable):
     assert stand_ins.describe(data, {}) == {20.5: "a"}
 
 
+def test_a_returned_number_may_refer_to_its_owner():
+    owner = [Celsius(20)]
+    owner[0].owner = owner
+    number = pickle.loads(returned.dumps(owner[0], portable=True))
+    assert number.owner[0] is number
+
+
+class Reduced:
+    times = 0
+
+    def __reduce__(self):
+        Reduced.times += 1
+        return Reduced, ()
+
+
+@pytest.mark.parametrize("portable", [False, True])
+def test_what_the_attributes_of_a_returned_value_share_is_not_pickled_for_each(portable, monkeypatch):
+    monkeypatch.setattr(Reduced, "times", 0)
+    counters, shared = [collections.Counter() for _ in range(50)], Reduced()
+    for counter in counters:
+        counter.origin = {"source": shared}
+    copies = pickle.loads(returned.dumps(counters, portable))
+    assert type(copies[-1].origin["source"]) is Reduced
+    assert Reduced.times < len(counters)
+
+
 def test_a_task_gets_the_class_and_the_attributes_of_a_number(master):
     warmth = Celsius(20)
     warmth.place = "lab"

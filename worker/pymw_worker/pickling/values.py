@@ -70,14 +70,15 @@ def dumps(value, restore=True):
     restore: whether __setstate__ and constructors may run on copies (instances.Copies). It must be False for
     a value that a stranger has sent.
     """
-    forms = Forms(None, restore, _can_add)
+    # Parts are tried singly only after a failure: a thousand objects' attributes may share a large one.
+    forms = Forms(None, restore, lambda attribute: True)
     try:
         try:
             return _dumps(value, forms)
         except MemoryError:
             raise
         except:  # includes SystemExit, which the value's own code may raise
-            if not forms.has_errors:
+            if not (forms.has_errors or forms.sent_attributes):
                 raise
             return _dumps(value, Forms(_can_pickle, restore, _can_add))
     except MemoryError:
@@ -247,7 +248,8 @@ class _Survey(object):
                     return None
                 changeable[kind] = forms.learn(kind)
                 if kind not in pickle.dispatch_table and _is_number_subclass(obj):
-                    forms.table[kind], changeable[kind] = _form_of_numbers(forms), False
+                    # It counts as mutable, because its attributes may lead back to it.
+                    forms.table[kind], changeable[kind] = _form_of_numbers(forms), True
                 may_run_code = forms.copies is not None
                 if may_run_code and kind not in forms.table and lost_classes.is_lost(obj):
                     omitted_attributes.report_class(kind)

@@ -98,7 +98,7 @@ class _WithoutAttributes:
 
 
 class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
-    """Leaves out the parts of exceptions that `can_pickle` refuses; without it, they raise.
+    """Leaves out exceptions' parts and added attributes that `can_pickle` refuses; without it, they raise.
 
     With a list `copies`, the copies of classes and functions go there instead of into the pickle.
     """
@@ -152,7 +152,11 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
 
     def _with_attributes(self, obj: Any, reduction: Any, added: dict[str, Any]) -> Any:
         """Return a reduction with those of the added attributes that can be pickled."""
-        attributes = {name: each for name, each in added.items() if type(each) in ATOMS or _can_pickle(each)}
+        attributes = dict(added)
+        if can_pickle := self._can_pickle:  # only after a failure: many objects' attributes may share a part
+            attributes = {
+                name: each for name, each in added.items() if type(each) in ATOMS or can_pickle(each)
+            }
         if not attributes:
             return reduction
         self.sent_attributes.update((id(obj), name) for name in attributes)
@@ -249,7 +253,7 @@ def dumps(value: Any, portable: bool = False, copies: list[bytes] | None = None)
     try:
         pickler.dump(value)
     except BaseException:  # including SystemExit, which the value's own code may raise
-        if not pickler.has_errors:
+        if not (pickler.has_errors or pickler.sent_attributes):
             raise
         if copies:
             copies.clear()

@@ -53,6 +53,34 @@ def test_windows_refuses_a_colon_except_in_the_names_of_sqlite(tmp_path, monkeyp
         spellings.check("open", ("at_12:30.csv", "w"), {})
 
 
+def test_windows_refuses_the_names_of_devices_except_for_devnull(tmp_path, monkeypatch):
+    def abspath(path):  # as on Windows 10
+        stem = os.path.basename(path).partition(".")[0]
+        return "\\\\.\\" + stem if stem.lower() in ("nul", "aux", "com1") else os.path.abspath(path)
+
+    monkeypatch.chdir(tmp_path)
+    spellings = Spellings(str(tmp_path))
+    windows = vars(os) | {"name": "nt", "path": SimpleNamespace(abspath=abspath)}
+    monkeypatch.setattr("pymw_worker.files.spellings.os", SimpleNamespace(**windows))
+    for name in ("nul", "NUL", "\\\\.\\nul", "auxiliary.csv", 1):
+        spellings.check("open", (name, "w"), {})
+    for name in ("aux.csv", "COM1", "nul.txt", "out/nul"):
+        with pytest.raises(RuntimeError, match="for a device"):
+            spellings.check("open", (name, "w"), {})
+
+
+def test_a_file_may_be_written_by_the_spelling_that_a_rename_has_given_it(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    spellings = Spellings(str(tmp_path))
+    (tmp_path / "A.csv").touch()
+    if not (tmp_path / "a.csv").exists():
+        os.link("A.csv", "a.csv")  # as on a disk that ignores case, and keeps the old spelling
+    spellings.check("rename", ("A.csv", "a.csv"), {})
+    spellings.check("open", ("a.csv", "a"), {})
+    with pytest.raises(RuntimeError, match="differ only by case"):
+        spellings.check("open", ("A.csv", "w"), {})
+
+
 @pytest.mark.parametrize("kind", ["input", "database", "temporary"])
 def test_inputs_databases_and_temporary_files_count_too(tmp_path, monkeypatch, kind):
     monkeypatch.chdir(tmp_path)

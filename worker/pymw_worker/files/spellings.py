@@ -3,9 +3,11 @@
 import os
 
 from pymw_worker.files.path_strings import comparable
+from pymw_worker.formats import member_names
 from pymw_worker.system.interpreters import original
 
 _WRITING_FLAGS = os.O_WRONLY | os.O_RDWR | os.O_CREAT
+_DEVICES = "\\\\.\\"  # begins their absolute paths on Windows
 
 
 class Spellings(object):
@@ -25,6 +27,8 @@ class Spellings(object):
             self._names.pop(old.lower(), None)
             if old.lower() != new.lower():
                 self._note(args[1])
+            else:  # the disk may keep the old spelling
+                self._names[new.lower()] = new.rsplit("/", 1)[-1]
         elif args and function in ("mkdir", "utime"):  # Path.touch only calls utime if it finds a file
             self._note(args[0])
         elif args and function == "connect":  # SQLite creates a database that is missing
@@ -36,6 +40,8 @@ class Spellings(object):
         path = _whole(given) or ""
         roots = [root for root in (self._prefix, self._temporary) if path.lower().startswith(root)]
         if not roots:
+            if path and os.name == "nt":
+                _check_for_device(comparable(given))
             return
         if os.name == "nt":
             _check_for_windows(comparable(given).rsplit("/", 1)[-1], is_surely_file)
@@ -75,6 +81,15 @@ def _check_for_windows(name, is_surely_file):
         raise RuntimeError("Windows drops the dot or space at the end of %r: choose another name" % name)
     if is_surely_file and ":" in name[2:]:  # earlier, it ends the name of a drive
         raise RuntimeError("Windows would hide %r in another file: choose a name without a colon" % name)
+
+
+def _check_for_device(path):
+    """Raise RuntimeError if this version of Windows takes a file's path for a device."""
+    if path.lower() == "nul" or path.startswith("//"):  # os.devnull, and its absolute path
+        return
+    name = path.rsplit("/", 1)[-1]
+    if member_names.is_device(name) and os.path.abspath(path).startswith(_DEVICES):
+        raise RuntimeError("Windows takes %r for a device, and would not save it: choose another name" % name)
 
 
 def _whole(path):

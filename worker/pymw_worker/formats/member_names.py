@@ -50,9 +50,14 @@ def problem_of(name):
             return "has a part that ends in a dot or a space, which Windows drops"
         if len(text.to_bytes(part)) > MAX_PART:
             return "has a part of more than %d bytes" % MAX_PART
-        if _DEVICE.match(part.lower()):
+        if is_device(part):
             return "is a device on Windows"
     return None
+
+
+def is_device(name):
+    """Return whether Windows may take a file's name for that of a device."""
+    return bool(_DEVICE.match(name.lower()))
 
 
 def folded(name):

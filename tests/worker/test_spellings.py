@@ -55,8 +55,8 @@ def test_windows_refuses_a_colon_except_in_the_names_of_sqlite(tmp_path, monkeyp
 
 def test_windows_refuses_the_names_of_devices_except_for_devnull(tmp_path, monkeypatch):
     def abspath(path):  # as on Windows 10
-        stem = os.path.basename(path).partition(".")[0]
-        return "\\\\.\\" + stem if stem.lower() in ("nul", "aux", "com1") else os.path.abspath(path)
+        stem = path.rpartition("/")[2].partition(".")[0]
+        return "\\\\.\\" + stem if stem.lower() in ("nul", "aux", "com1") else str(tmp_path / path)
 
     monkeypatch.chdir(tmp_path)
     spellings = Spellings(str(tmp_path))

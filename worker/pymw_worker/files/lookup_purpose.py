@@ -18,6 +18,8 @@ CAN_READ_CODE = sys.version_info >= (3, 4)
 
 _STANDARD_LIBRARY = (os.path.dirname(getattr(os, "__file__", sys.prefix)) + os.sep, "<frozen ")
 _MAX_PLACES = 1000
+_OF_FUNCTION = 1  # CO_OPTIMIZED
+_UNSHARED = 3  # references to a frame's dictionary: its own, ours, and the argument of getrefcount
 _TIDYING = frozenset(["remove", "unlink", "rmtree", "rmdir", "mkdir", "makedirs"])
 _TELLING = frozenset(["print", "debug", "info", "warning", "warn"])
 _LOADS = ("LOAD_GLOBAL", "LOAD_DEREF")  # of variables that outlive a call
@@ -62,14 +64,37 @@ def _is_cached(frame):
     """Return whether functools keeps the value of a frame's function, method or property."""
     code = frame.f_code
     namespaces = [frame.f_globals]
-    if code.co_argcount and is_own_code(frame):
-        owner = frame.f_locals.get(code.co_varnames[0])
+    if CAN_READ_CODE and code.co_argcount and is_own_code(frame):
+        owner = _variable(frame, code.co_varnames[0])
         namespaces += [vars(kind) for kind in type(owner).__mro__]
     for namespace in namespaces:
         kind = type(namespace.get(code.co_name))
         if hasattr(kind, "cache_info") or kind.__name__ == "cached_property":
             return True
     return False
+
+
+def _variable(frame, name):
+    """Return the value of a variable as a frame sees it; Ellipsis if that is unknown.
+
+    Before Python 3.13, reading f_locals copies a function's variables into the dictionary of its `locals()`.
+    There they would keep a dropped file from being closed, and a deleted array in memory.
+    """
+    code = frame.f_code
+    makes_copies = sys.version_info < (3, 13) and code.co_flags & _OF_FUNCTION
+    if makes_copies and "locals" in code.co_names:  # as in `parameters = locals()`
+        return Ellipsis
+    variables = frame.f_locals
+    value = variables.get(name, frame.f_globals.get(name, Ellipsis))
+    if makes_copies and _may_drop_copies() and sys.getrefcount(variables) == _UNSHARED:
+        for each in code.co_varnames + code.co_cellvars + code.co_freevars:
+            variables.pop(each, None)
+    return value
+
+
+def _may_drop_copies():
+    """Return False if a debugger or a profiler may copy the dictionary back into the variables."""
+    return hasattr(sys, "getrefcount") and sys.gettrace() is None and sys.getprofile() is None  # novm
 
 
 def _answer(question, frame):
@@ -132,7 +157,7 @@ def _is_jump_if(truth, step):
 
 def _truth_of(names, frame):
     """Return the truth of a variable or of its attribute; None if only the program's code could tell."""
-    value = frame.f_locals.get(names[0], frame.f_globals.get(names[0], Ellipsis))
+    value = _variable(frame, names[0])
     for name in names[1:]:
         value = getattr(value, "__dict__", {}).get(name, Ellipsis)
     return bool(value) if type(value) in (bool, int, str, type(None)) else None

@@ -41,15 +41,18 @@ def test_scikit_learn_finds_the_same_with_and_without_the_backend():
 
 
 @pytest.mark.filterwarnings("ignore:.* uses a random generator")
-def test_only_a_library_may_pass_one_generator_to_all_its_calls():
+@pytest.mark.parametrize("is_in_run", [False, True])
+def test_only_a_library_may_pass_one_generator_to_all_its_calls(tmp_path, is_in_run):
     from sklearn.decomposition import LatentDirichletAllocation
     from sklearn.utils import resample
 
     model = LatentDirichletAllocation(2, max_iter=1, random_state=0, n_jobs=2)
-    assert model.fit(np.ones((6, 3))).components_.shape == (2, 3)
     shared = np.random.RandomState(0)
-    with pytest.raises(pymw.DoubtError, match="a random generator"):
-        joblib.Parallel()(joblib.delayed(resample)([1, 2, 3], random_state=shared) for _ in range(3))
+    options = {"run": tmp_path / "run"} if is_in_run else {}
+    with joblib.parallel_config("pymw", n_jobs=2, **options):
+        assert model.fit(np.ones((6, 3))).components_.shape == (2, 3)
+        with pytest.raises(pymw.DoubtError, match="a random generator"):
+            joblib.Parallel()(joblib.delayed(resample)([1, 2, 3], random_state=shared) for _ in range(3))
 
 
 def test_calls_run_in_processes_that_the_next_call_uses_again():

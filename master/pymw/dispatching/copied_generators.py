@@ -16,12 +16,13 @@ import threading
 from collections.abc import Callable, Hashable
 from itertools import islice
 from typing import Any
-from weakref import WeakKeyDictionary
+from weakref import WeakKeyDictionary, WeakSet
 
 from pymw_worker.task_process import call_checks
 
 from pymw.dispatching.time_left import TaskSources
 from pymw.interfaces.base import Task
+from pymw.programs import joblib_batches
 from pymw.tasks.findings import generator_position, shown_name
 
 _MAX_REMEMBERED = 1000  # besides as many as the largest variable has
@@ -50,9 +51,12 @@ class CopiedGenerators:
         self._drawn: dict[Hashable, object] = {}  # holds each generator, so that no other one gets its id
         self._room = _MAX_REMEMBERED
         self._of_tasks: WeakKeyDictionary[Task, dict[str, _Generators]] = WeakKeyDictionary()
+        self._library_batches: WeakSet[Task] = WeakSet()  # in a run, all of joblib's batches have one name
 
-    def note_new(self, task: Task) -> None:
+    def note_new(self, task: Task, args: tuple[Any, ...]) -> None:
         """Note the generators of a new task. Later it may get an equal bundle that was made of others."""
+        if args and joblib_batches.is_batch(args[0]) and joblib_batches.is_made_by_library(args[0]):
+            self._library_batches.add(task)
         program = task.bundle.program if task.bundle is not None else None
         if program is not None and program.generators:
             self._of_tasks[task] = program.generators
@@ -61,7 +65,7 @@ class CopiedGenerators:
     def repeats_numbers(self, task: Task, name: str) -> bool:
         """Note that a task has drawn through a variable; return whether another call has the same numbers."""
         if name == call_checks.ARGUMENT:  # it is checked only if an earlier call has had it
-            return task.work.name not in self.called_by_libraries
+            return task.work.name not in self.called_by_libraries and task not in self._library_batches
         generators = self._generators_of(task, name)
         if generator_position(name) is not None:
             return not self._add(generators)

@@ -4,12 +4,15 @@ tests/test_pythons.py runs it under each Python that PyMW admits, so it needs no
 """
 
 import collections
+import contextlib
 import dis
 import itertools
+import random
 from types import CodeType
 
 from pymw.programs.graph import opcodes
 from pymw.programs.graph.names import names_of
+from pymw_worker.task_process import memory_images
 from pymw_worker.task_process.elements import Elements
 
 # Pythons differ in how they load each of these.
@@ -146,6 +149,48 @@ def problems_with_images():
                 yield f"not found in an image: {change}"
 
 
+# Statements that may change a container `v`. `k` is a small number, and `new` an object.
+RANDOM_CHANGES = {
+    list: ["v[k] = new", "v[k] = v[k]", "v.insert(k, v.pop())", "v[k:] = [new] * k", "v += [new] * k * k"],
+    dict: [
+        "v[k] = new",
+        "v[k] = v.pop(k)",
+        "v[k * 1.0] = v.pop(k)",
+        "del v[k]",
+        "v.update(v.fromkeys(range(k)))",
+    ],
+    set: [
+        "v.add(k)",
+        "v.remove(k); v.add(k * 1.0)",
+        "v.pop(); v.add(new)",
+        "v.update(range(k * k))",
+        "v.clear()",
+    ],
+}
+
+
+def problems_with_random_images(seed=0):
+    """Yield the changes that a plain list of the elements shows, and an image does not."""
+    chance = random.Random(seed)
+    for kind, changes in RANDOM_CHANGES.items():
+        container = kind()
+        for _ in range(1000):
+            change, names = (
+                chance.choice(changes),
+                {"v": container, "k": chance.randrange(12), "new": object()},
+            )
+            before = [*container, *(container.values() if kind is dict else ())]
+            image = memory_images.of([container])
+            if image is None:  # this Python's layouts are unknown
+                return
+            assert image.is_current()
+            with contextlib.suppress(LookupError):
+                exec(change, names)
+            after = [*container, *(container.values() if kind is dict else ())]
+            if image.is_current() and list(map(id, before)) != list(map(id, after)):
+                yield f"not found in an image of a {kind.__name__} of {len(before)}: {change}"
+
+
 if __name__ == "__main__":
-    found = [*problems(), *problems_with_elements(), *problems_with_images()]
+    found = [*problems(), *problems_with_elements(), *problems_with_images(), *problems_with_random_images()]
     assert not found, "\n".join(found)

@@ -10,7 +10,7 @@ import pytest
 from pymw_worker.task_process import memory_images, object_arrays
 from pymw_worker.task_process.contents import Contents
 
-from tests.master.bytecode_checks import compared_often
+from tests.master.bytecode_checks import compared_often, problems_with_random_images
 
 
 def test_the_rows_of_an_unchanged_table_are_no_longer_listed(monkeypatch):
@@ -29,6 +29,11 @@ def test_an_image_shows_a_change():
     assert image.is_current()
     row["id"] = 1.0
     assert not image.is_current()
+
+
+@pytest.mark.parametrize("seed", [1, 2])
+def test_an_image_shows_each_change_that_a_list_of_the_elements_shows(seed):
+    assert list(problems_with_random_images(seed)) == []
 
 
 def test_images_that_do_not_last_become_rare(monkeypatch):

@@ -20,5 +20,5 @@ def remember() -> str:
 
 
 if __name__ == "__main__":
-    with pymw.Master("boinc", project="lab") as master:
+    with pymw.Master("boinc", project="lab", outputs=False) as master:
         print(master.submit(remember).result())

@@ -57,5 +57,6 @@ def stopped(attempt: Attempt) -> list[str]:
 
 if __name__ == "__main__":
     assert stopped(trespass) == [], "these attempts must work without a sandbox, or they prove nothing"
-    with pymw.Master("boinc", project="lab") as master:
+    # The task looks for a file that was not sent, on purpose.
+    with pymw.Master("boinc", project="lab", doubts="warn") as master:
         print(json.dumps(stopped(lambda *arguments: master.submit(trespass, *arguments).result())))

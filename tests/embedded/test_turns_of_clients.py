@@ -52,7 +52,7 @@ def test_a_task_whose_arguments_do_not_arrive_goes_to_an_idle_computer(
             config.write_text(config.read_text().replace("</options>", limit))
             holder.answer("--read_cc_config")
             future = master.submit(rest, 0)
-            wait_for(lambda: "lacks memory or a file" in master.why(), "the reason", SECONDS, master.why)
+            wait_for(lambda: "lack memory or a file" in master.why(), "the reason", SECONDS, master.why)
             lab.add_client()
             future.result(SECONDS)
             assert future.worker == "computer 2"

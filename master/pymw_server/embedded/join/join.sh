@@ -467,6 +467,22 @@ write_settings() {
     done
 }
 
+# Prints the words that begin the client's command. Each worker runs below an orphan (pymw_worker/boinc/stand_in.py),
+# and some batch systems find a job's processes by their parents, as Slurm's proctrack/linuxproc does. They limit and
+# count tasks only if a process of the job adopts these orphans. The shell cannot ask for that, but Python can.
+adopter() {
+    [ -n "$batch" ] && /usr/bin/python3 -I -S -c 'import ctypes, subprocess' 2>/dev/null || return 0
+    cat >adopter.py <<'END' || return 0
+import ctypes, os, subprocess, sys
+ctypes.CDLL(None).prctl(36, 1, 0, 0, 0)  # PR_SET_CHILD_SUBREAPER
+os.environ.pop("LC_CTYPE", None)  # Python has set it
+client = subprocess.Popen(sys.argv[1:], close_fds=False)
+while os.wait()[0] != client.pid:
+    pass
+END
+    echo /usr/bin/python3 -I -S adopter.py
+}
+
 start_client() {
     # To find GPUs, the client runs /proc/self/exe, which is the loader. So it starts from a copy of the loader
     # that is deleted, and the name that Linux reports for that copy belongs to a script that starts the client.
@@ -482,6 +498,7 @@ start_client() {
     env -i PATH="$dir/hidden:/usr/local/bin:/usr/bin:/bin" HOME="$dir" TMPDIR="$dir/tmp" \
         ${shared_key:+"PYMW_SHARED_DISK=$shared_key $job_umask $dir"} \
         $(env | grep -E "^($inherited)=[-,./:_[:alnum:]]*\$") \
+        $(adopter) \
         ./boinc --library-path client/lib client/bin/boinc --gui_rpc_unix_domain $no_gpus ${batch:+--no_priority_change} \
         @ARGUMENTS@ >>client.log 2>&1 3>&- &
     client=$!

@@ -77,7 +77,7 @@ class Connection:
             if not head.startswith(b"HTTP/1.1 200"):
                 raise ConnectionError(head)
             body = await reader.readexactly(int(re.findall(rb"content-length: (\d+)", head)[0]))
-        except (OSError, EOFError, asyncio.TimeoutError) as error:
+        except (TimeoutError, OSError, EOFError) as error:
             self._traffic.failures += 1
             self.close()
             raise ConnectionError from error

@@ -3,7 +3,7 @@
 import os
 import re
 import subprocess
-import sys
+import tomllib
 from pathlib import Path
 
 import pytest
@@ -11,11 +11,6 @@ from packaging.requirements import Requirement
 from packaging.version import Version
 
 from tests.support.soak import only_soaking
-
-if sys.version_info >= (3, 11):
-    import tomllib
-else:
-    import tomli as tomllib
 
 ROOT = Path(__file__).parent.parent
 MONTE_PI = ["monte_pi.py", "-n", "2", "-i"]
@@ -46,7 +41,7 @@ def run(*command, seconds):
 @only_soaking("installs everything anew")
 @pytest.mark.parametrize(("resolution", "choose"), [("lowest-direct", min), ("highest", max)])
 def test_the_main_programs_run(resolution, choose, pythons, tmp_path):
-    chosen = choose((one for one in pythons if one.version >= (3, 10)), key=lambda one: one.version)
+    chosen = choose((one for one in pythons if one.version >= (3, 11)), key=lambda one: one.version)
     run(chosen.path, "-m", "venv", tmp_path, seconds=120)
     python = tmp_path / ("Scripts" if os.name == "nt" else "bin") / "python"
     run(python, "-m", "pip", "install", "--quiet", "uv", seconds=300)

@@ -27,7 +27,7 @@ pytestmark = pytest.mark.soak
 ROOT = Path(__file__).parent.parent
 LINUX = pymw_platforms.load("x86_64-pc-linux-gnu")
 # Not pin_pythons.NEW_MINORS: some of the locked packages have no wheels for those yet.
-OLDEST, NEWEST = "3.10", pin_pythons.MINORS[-1]
+OLDEST, NEWEST = "3.11", pin_pythons.MINORS[-1]
 ADMITTED = [
     minor for minor in (*pin_pythons.MINORS, *pin_pythons.NEW_MINORS) if Version(minor) >= Version(OLDEST)
 ]

@@ -33,9 +33,7 @@ An exception that the *function* raises is raised unchanged, with the worker's t
 
 from __future__ import annotations
 
-import concurrent.futures
 import pickle
-import sys
 from typing import TYPE_CHECKING
 
 from pymw.terminal import visible
@@ -203,15 +201,7 @@ class TimeLimitExceeded(TaskError, TimeoutError):
     """The task ran longer than its time limit, and was stopped."""
 
 
-if sys.version_info >= (3, 11):
-    _TimeoutError = TimeoutError
-else:
-
-    class _TimeoutError(concurrent.futures.TimeoutError, TimeoutError):
-        """Both classes, which are the same from Python 3.11 on."""
-
-
-class NotFinished(PyMWError, _TimeoutError):
+class NotFinished(PyMWError, TimeoutError):
     """The task has not ended within the timeout of future.result(timeout=...) or of a map.
 
     A TimeoutError that is not of this class was raised by the task itself.

@@ -317,7 +317,7 @@ class Future(concurrent.futures.Future[T]):
         if self._state != FINISHED:
             try:
                 super().exception(checks.waiting_time("timeout", timeout))
-            except concurrent.futures.TimeoutError:
+            except TimeoutError:
                 raise NotFinished(f"the task has not ended after {timeout:g} s") from None
         if self._exception is not None:
             unread.note_read(self._exception)

@@ -9,7 +9,7 @@ from functools import cache, partial
 from os import PathLike
 from pathlib import Path
 from types import ModuleType, TracebackType
-from typing import TYPE_CHECKING, Any, ClassVar, Literal, ParamSpec, TypeVar
+from typing import TYPE_CHECKING, Any, ClassVar, Literal, ParamSpec, TypeVar, Unpack
 
 from pymw_packager.user_path import user_path
 from pymw_packager.warn_once import WarnOnce
@@ -41,8 +41,6 @@ from pymw.tasks.declarations import Interfaces, Support
 from pymw.tasks.options import Options, TaskOptions
 
 if TYPE_CHECKING:
-    from typing_extensions import Unpack
-
     from pymw.files.named_files import NamedFiles
 
 P = ParamSpec("P")

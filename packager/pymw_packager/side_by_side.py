@@ -143,7 +143,7 @@ def _signals_ignored() -> Iterator[None]:
 
 @contextmanager
 def _current_folder_ignored() -> Iterator[None]:
-    """Keep processes that start now from importing the user's `signal.py`; it needs Python 3.11."""
+    """Keep processes that start now from importing the user's `signal.py`."""
     before = os.environ.get("PYTHONSAFEPATH", "")
     os.environ["PYTHONSAFEPATH"] = "1"
     try:

@@ -11,19 +11,14 @@ import hashlib
 import io
 import marshal
 import re
-import sys
 import zipfile
 from collections.abc import Callable, Iterator
 from functools import cache
 from importlib import resources
 from importlib.machinery import SourceFileLoader
+from importlib.resources.abc import Traversable
 from importlib.util import MAGIC_NUMBER
 from pathlib import Path
-
-if sys.version_info >= (3, 11):
-    from importlib.resources.abc import Traversable
-else:
-    from importlib.abc import Traversable
 
 from pymw_packager.errors import FormatError, InterpreterError, MissingToolError
 from pymw_packager.files import error_context

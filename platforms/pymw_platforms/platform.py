@@ -18,15 +18,11 @@ import dataclasses
 import difflib
 import platform as host
 import sys
+import tomllib
 from dataclasses import dataclass
 from functools import cache
 from importlib import resources
 from typing import Any, Literal, get_args, get_origin, get_type_hints
-
-if sys.version_info >= (3, 11):
-    import tomllib
-else:
-    import tomli as tomllib
 
 System = Literal["linux", "windows", "macos", "browser"]
 ExecutableFormat = Literal["ELF", "PE", "Mach-O", "WebAssembly"]

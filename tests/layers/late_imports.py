@@ -88,5 +88,5 @@ def instantiate(target):
 
 
 def notes_of(error: BaseException | None, caplog) -> str:
-    """Return an exception's notes; before Python 3.11 they are warnings."""
+    """Return an exception's notes, or the warnings if it has none."""
     return "\n".join(getattr(error, "__notes__", caplog.messages))

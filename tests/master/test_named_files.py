@@ -284,33 +284,31 @@ def test_listed_files_go_with_named_ones(generic):
     assert both.submit(task, "a.txt").result(60) == ["a.txt", "../outside.txt"]
 
 
-def note_of(future, caplog):
-    return "".join(getattr(future.exception(60), "__notes__", ())) or caplog.text  # before Python 3.11
+def note_of(future):
+    return "".join(getattr(future.exception(60), "__notes__", ()))
 
 
-def test_a_missed_file_gets_its_line_although_a_string_names_its_directory(generic, caplog):
+def test_a_missed_file_gets_its_line_although_a_string_names_its_directory(generic):
     def read(day):
         return Path(f"tables/{day:%Y-%m-%d}.csv").read_text()
 
     Path("tables/2020-01-31.csv").write_text("rain")
     day = datetime.date(2020, 1, 31)
-    assert note_of(generic.submit(read, day), caplog).strip().endswith("files=[True, 'tables/']")
+    assert note_of(generic.submit(read, day)).strip().endswith("files=[True, 'tables/']")
     assert generic.options(files=[True, "tables/"]).submit(read, day).result(60) == "rain"
 
 
-def test_any_exception_gets_the_line_for_the_files_that_the_task_lacks(generic, caplog):
+def test_any_exception_gets_the_line_for_the_files_that_the_task_lacks(generic):
     # As with cv2.imread, Python does not see the file being opened, and the exception does not name it.
     blind = function_of("def task(path): assert os.system(f'test -e {path}') == 0")
     plain = generic.options(files=False)
-    assert note_of(plain.submit(blind, Path("tables/x.csv")), caplog).strip().endswith("files=True")
-    assert (
-        note_of(generic.submit(blind, "../outside.txt"), caplog).strip().endswith("True, '../outside.txt']")
-    )
+    assert note_of(plain.submit(blind, Path("tables/x.csv"))).strip().endswith("files=True")
+    assert note_of(generic.submit(blind, "../outside.txt")).strip().endswith("True, '../outside.txt']")
     reworded = function_of(
         "def task(word):\n    try: open(word[::-1])\n    except OSError: raise KeyError('no settings')"
     )
     other = generic.submit(reworded, "vsc.x/selbat")
-    assert note_of(other, caplog).strip().endswith("files=[True, 'tables/']")
+    assert note_of(other).strip().endswith("files=[True, 'tables/']")
     assert not hasattr(
         generic.submit(function_of("def task(path): 1 / 0"), "a.txt").exception(60), "__notes__"
     )
@@ -359,7 +357,7 @@ def test_a_miss_in_the_task_s_home_names_a_library_s_data_and_no_secret(missed, 
     assert hint.rpartition(" ")[2] == line
 
 
-def test_links_in_a_folder_arrive_and_their_contents_are_sent_once(generic, caplog):
+def test_links_in_a_folder_arrive_and_their_contents_are_sent_once(generic):
     Path("tables/x.csv").write_bytes(bytes(100_000))
     Path("tables/latest.csv").symlink_to("x.csv")
     shutil.copytree("results", "tables/2020")
@@ -370,15 +368,15 @@ def test_links_in_a_folder_arrive_and_their_contents_are_sent_once(generic, capl
     future = generic.options(files=["tables"]).submit(task)
     assert future.result(60) == (100_000, ["old.txt"]) and future.bundle.data.count(bytes(100_000)) == 1
     task = function_of("def task(): return open('tables/out/old.txt').read()")
-    note = note_of(generic.options(files=["tables"]).submit(task), caplog)
+    note = note_of(generic.options(files=["tables"]).submit(task))
     assert note.strip().endswith("files=['tables', 'tables/out/']")
     assert generic.options(files=["tables", "tables/out/"]).submit(task).result(60) == "results/old.txt"
 
 
-def test_a_file_that_a_sent_one_refers_to_is_suggested(generic, caplog):
+def test_a_file_that_a_sent_one_refers_to_is_suggested(generic):
     Path("tables/index.h5").write_bytes(b"\x89HDF\0y.txt\0/energy")
     task = function_of("def task(path): raise KeyError('unable to open object')")
-    assert "has tables/y.txt" in note_of(generic.submit(task, "tables/index.h5"), caplog)
+    assert "has tables/y.txt" in note_of(generic.submit(task, "tables/index.h5"))
 
 
 def test_a_module_is_found_among_any_number_of_other_names(folder, monkeypatch):

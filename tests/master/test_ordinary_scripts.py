@@ -126,8 +126,7 @@ def test_a_global_that_only_an_argument_names_is_explained():
         show(lambda: pool.map(count, ["a < @limit"] * 9))
     """
     stderr = run(program).stderr
-    expected = 3 if sys.version_info >= (3, 11) else 1  # without notes, it is one warning
-    assert stderr.count("was not sent") == stderr.count("variable limit was not sent") == expected
+    assert stderr.count("was not sent") == stderr.count("variable limit was not sent") == 3
 
 
 WITHOUT_MODULE = """

@@ -60,7 +60,7 @@ ONLY_HERE = "needs something that exists only on this computer"
 
 
 def told(error, caplog):
-    """Return an exception's notes, which are warnings before Python 3.11."""
+    """Return an exception's notes, and the warnings."""
     return "".join(getattr(error, "__notes__", ())) + caplog.text
 
 

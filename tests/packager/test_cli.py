@@ -253,7 +253,6 @@ def test_an_interruption_in_generated_code_gives_the_same_status(tmp_path: Path)
     assert done.stderr == "pymw-test: interrupted; nothing half-written is left.\n"
 
 
-@pytest.mark.only_if(sys.version_info >= (3, 11), reason="only later ones can ignore the current folder")
 def test_modules_in_the_current_folder_are_not_imported(tmp_path: Path) -> None:
     for name in ("pip", "signal", "random"):
         (tmp_path / f"{name}.py").write_text("raise SystemExit('a module of the user')")

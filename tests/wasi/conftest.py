@@ -1,13 +1,9 @@
 """Skip these tests on systems that cannot build the runtime."""
 
-import sys
 from pathlib import Path
 
 import pytest
 from pymw_packager import wasi
-
-# The package with wasm2c needs a newer Python.
-collect_ignore_glob = ["*"] if sys.version_info < (3, 11) else []
 
 
 @pytest.fixture(scope="session")

@@ -13,7 +13,6 @@ from __future__ import annotations
 import configparser
 import json
 import re
-import sys
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -60,7 +59,7 @@ def _json(text: str) -> Iterator[str]:
 
 
 def _toml(text: str) -> Iterator[str]:
-    tomllib = interrupts.import_module("tomllib" if sys.version_info >= (3, 11) else "tomli")
+    tomllib = interrupts.import_module("tomllib")
     return _values(tomllib.loads(text))
 
 

@@ -102,7 +102,7 @@ def _first_imports(function: object) -> Iterator[str]:
     if not inspect.isfunction(function):
         return
     bytecode = dis.Bytecode(function)
-    guarded = [entry.start for entry in getattr(bytecode, "exception_entries", ())]  # since Python 3.11
+    guarded = [entry.start for entry in bytecode.exception_entries]  # type: ignore[attr-defined]
     names = set()
     for instruction in bytecode:
         if (

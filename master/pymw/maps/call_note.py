@@ -2,14 +2,11 @@
 
 from __future__ import annotations
 
-import sys
 from contextlib import suppress
 from typing import Any
 
 from pymw_worker.wrappers.calls import load
 
-from pymw import results
-from pymw.errors import RemoteTraceback
 from pymw.programs.user_function import PackedCall
 from pymw.tasks.call_text import call_text
 
@@ -25,13 +22,7 @@ def describe(function_name: str, position: int, call: Any) -> str:
 def add(error: BaseException, note: str) -> None:
     """Add the note to the exception, so that its traceback shows it."""
     with suppress(Exception, SystemExit):  # an exception's own methods may raise anything
-        if sys.version_info >= (3, 11):
-            BaseException.add_note(error, note)
-        # Python 3.10 prints no notes, but it does print causes.
-        elif isinstance(trace := error.__cause__, RemoteTraceback):
-            error.__cause__ = RemoteTraceback(f"{trace.text.rstrip()}\n{note}\n")
-        else:
-            results.with_traceback(error, note)
+        BaseException.add_note(error, note)
 
 
 def _arguments_of(call: Any) -> tuple[Any, ...]:

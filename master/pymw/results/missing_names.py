@@ -9,14 +9,10 @@ import re
 import sys
 from contextlib import suppress
 
-from pymw_packager.warn_once import WarnOnce
-
 _SEARCHED = 5000  # characters at the end of a text
 _NO_MODULE = re.compile(r"No module named '?(?P<name>\w{1,100})")
 # Python's words, which libraries for formulas quote, and those of pandas for "@name".
 _UNDEFINED = re.compile(r"(NameError: (global )?name|local variable) '(?P<name>\w{1,100})' is not defined")
-
-_warnings = WarnOnce()
 
 
 def remedy_for_standard_module(message: str) -> str:
@@ -40,9 +36,6 @@ def explain_global(error: BaseException, trace: str) -> None:
         f"The program's global variable {undefined['name']} was not sent, because a task gets only those "
         "that its code names. If a string refers to it, pass it to the function as an argument of that name"
     )
-    if sys.version_info < (3, 11):
-        _warnings.warn(note)
-        return
     with suppress(Exception):  # the exception's own methods may raise anything
         if note not in getattr(error, "__notes__", ()):
             BaseException.add_note(error, note)

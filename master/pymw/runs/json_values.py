@@ -73,7 +73,7 @@ def _name_function(function: Any, state: Any) -> None:
 
 
 def _ignore(*parts: Any) -> None:
-    """Ignore the contents of a class that is sent by value."""
+    """Replace what is not shown: the contents of a class that is sent by value, and a missing value."""
 
 
 def _encode(characters: Any, encoding: Any = "latin-1") -> bytes:
@@ -100,11 +100,19 @@ def _attribute(owner: Any, name: Any) -> Any:
 
 def _zone(name: Any, *_: Any) -> datetime.tzinfo:
 
-    return zoneinfo.ZoneInfo(name) if name in zones() else datetime.timezone.utc
+    return zoneinfo.ZoneInfo(name) if name in zones() else datetime.UTC
 
 
 def _path(*parts: Any) -> PurePath:
     return PurePosixPath(*map(str, parts))
+
+
+def _path_of_any_system(_: Any, path: Any) -> PurePath:
+    return PurePosixPath(path)
+
+
+def _sentinel(_: Any, name: Any) -> Any:
+    return name
 
 
 _BUILDERS: dict[str, Callable[..., Any]] = {
@@ -121,14 +129,14 @@ _BUILDERS: dict[str, Callable[..., Any]] = {
     **{f"pathlib.{each}Path": _path for each in ("Posix", "PurePosix", "Windows", "PureWindows")},
     "pymw.interfaces.pool.returned.find_class": _class_by_name,
     "pymw.pool.returned.find_class": _class_by_name,  # runs of earlier versions
-    "pymw_worker.forms.find_sentinel": lambda _, name: name,
-    "pymw_worker.forms.make_path": lambda _, path: PurePosixPath(path),
+    "pymw_worker.forms.find_sentinel": _sentinel,
+    "pymw_worker.forms.make_path": _path_of_any_system,
     "pymw_worker.raised.build": _error_by_class,
     "pymw_worker.raised.build_by_name": _error_by_name,
     "pymw_worker.tables.categorical": Column,
     "pymw_worker.tables.frame": Frame,
     "pymw_worker.tables.index": Column,
-    "pymw_worker.tables.missing": lambda _: None,
+    "pymw_worker.tables.missing": _ignore,
     "pymw_worker.tables.multi_index": saved_tables.Levels,
     "pymw_worker.tables.range_index": saved_tables.Range,
     "pymw_worker.tables.series": Series,

@@ -150,7 +150,7 @@ def _labels(rows: Any) -> Any:
 
 def timestamp(count: int, unit: str, zone: Any) -> datetime.datetime:
     """Return a Timestamp as a datetime, in UTC if it has a time zone."""
-    zero = datetime.datetime(1970, 1, 1, tzinfo=datetime.timezone.utc if zone else None)
+    zero = datetime.datetime(1970, 1, 1, tzinfo=datetime.UTC if zone else None)
     return zero + timedelta(count, unit)
 
 

@@ -213,4 +213,4 @@ def moment(seconds: float | None) -> str | None:
     """Return a unix time as ISO 8601, UTC; None for None."""
     if seconds is None:
         return None
-    return datetime.datetime.fromtimestamp(seconds, datetime.timezone.utc).isoformat(timespec="milliseconds")
+    return datetime.datetime.fromtimestamp(seconds, datetime.UTC).isoformat(timespec="milliseconds")

@@ -114,7 +114,7 @@ def _fork(first_steps: list[Step], own_steps: list[Step]) -> int:
     if child < 0:
         number = ctypes.get_errno() or errno.EAGAIN
         raise OSError(number, os.strerror(number))
-    return child
+    return int(child)
 
 
 def _hiding_other_threads() -> Step:

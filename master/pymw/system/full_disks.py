@@ -14,7 +14,6 @@ from pathlib import Path
 from pymw_worker.system import disk_space
 
 _FEW = 4  # files; a database that has failed to open has already removed those that it had made
-# SQLite's errors have no code before Python 3.11.
 _SQLITE_FULL = "database or disk is full"
 _SQLITE_VAGUE = ("disk I/O error", "unable to open database file", "attempt to write a readonly database")
 

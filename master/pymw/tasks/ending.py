@@ -3,14 +3,12 @@
 from __future__ import annotations
 
 import re
-import sys
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from pymw_packager.warn_once import WarnOnce
 from pymw_worker.formats import outcome
 from pymw_worker.formats.details import FACT, FUNCTION
 
@@ -35,8 +33,6 @@ VOLUNTEER = "volunteer"  # a computer that may be hostile, even if this program 
 
 # The first line of a project's report on a job without a result (boinc/protocol/endings.py, `describe`).
 _REPORT_OF_PROJECT = re.compile(r"\S+ on computer \d+: [\w ]+, exit status ")
-
-_advised = WarnOnce()
 
 
 @dataclass(slots=True)
@@ -139,11 +135,8 @@ class Ending:
         return self.facts if elapsed is None else {**self.facts, "elapsed": f"{max(0.0, elapsed):.3f}"}
 
     def advise(self, error: BaseException | None) -> None:
-        """Add `advice` to the task's exception; before Python 3.11, which has no notes, warn of it."""
+        """Add `advice` to the task's exception, as a note."""
         if error is None or not self.advice:
             return
-        if sys.version_info >= (3, 11):
-            with suppress(Exception, SystemExit):  # an exception's own methods may raise anything
-                BaseException.add_note(error, self.advice)
-        else:
-            _advised.warn(self.advice)
+        with suppress(Exception, SystemExit):  # an exception's own methods may raise anything
+            BaseException.add_note(error, self.advice)

@@ -3,4 +3,6 @@
 A new project's file states every setting, so only an earlier or a hand-written file lacks one.
 """
 
-UNSTATED: dict[str, object] = {"create_accounts": True}  # new projects are closed from 2.0.0 on
+from typing import Any
+
+UNSTATED: dict[str, Any] = {"create_accounts": True}  # new projects are closed from 2.0.0 on

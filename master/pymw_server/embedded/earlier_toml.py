@@ -8,17 +8,12 @@ from __future__ import annotations
 import json
 import logging
 import re
-import sys
+import tomllib
 from pathlib import Path
 from typing import Any
 
 from pymw.errors import ProjectError
 from pymw.system import files
-
-if sys.version_info >= (3, 11):
-    import tomllib
-else:
-    import tomli as tomllib
 
 _MARK = "settings.strict"  # an empty file beside the settings: they are TOML, and are never repaired
 _SETTING = re.compile(r"\s*[\"']?([\w-]+)[\"']?\s*=\s*(.*?)\s*")

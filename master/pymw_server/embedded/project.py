@@ -18,7 +18,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager
 from pathlib import Path
-from typing import TYPE_CHECKING, TypeVar
+from typing import Self, TypeVar
 
 from pymw.boinc import missing_project
 from pymw.boinc.protocol.abilities import Advice, FailedCalls, Receipt, StoredPiece
@@ -86,8 +86,6 @@ from pymw_server.embedded.validation.comparisons import PendingComparison, Retur
 from pymw_server.protocol import code_signing, waiting_causes
 
 T = TypeVar("T")
-if TYPE_CHECKING:
-    from typing_extensions import Self
 
 __all__ = [
     "Attempt",

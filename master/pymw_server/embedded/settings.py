@@ -6,7 +6,7 @@ import dataclasses
 import ipaddress
 import json
 import re
-import sys
+import tomllib
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -15,11 +15,6 @@ from urllib.parse import urlsplit
 from pymw.errors import ProjectError
 
 from pymw_server.embedded import earlier_settings, earlier_toml
-
-if sys.version_info >= (3, 11):
-    import tomllib
-else:
-    import tomli as tomllib
 
 _SETTING = re.compile(r"\s*[\"']?([\w-]+)[\"']?\s*=.*")
 

@@ -1,7 +1,7 @@
 """Checks and reads a suite's signed file `InRelease`. Sequoia checks it, because Macs have no gpgv."""
 
 from collections.abc import Callable
-from datetime import date, datetime, timezone
+from datetime import UTC, date, datetime
 from email.utils import parsedate_to_datetime
 from pathlib import Path
 from typing import NamedTuple
@@ -56,7 +56,7 @@ def verified(in_release: bytes, release: Release, say: Callable[[str], None]) ->
         sha256, nbytes, name = line.split()
         files[name] = ListedFile(f"dists/{release.codename}/{name}", int(nbytes), sha256)
     end = fields.get("Valid-Until")
-    has_expired = end is not None and parsedate_to_datetime(end) < datetime.now(timezone.utc)
+    has_expired = end is not None and parsedate_to_datetime(end) < datetime.now(UTC)
     return InRelease(files, published, fields.get("Acquire-By-Hash") == "yes", has_expired)
 
 

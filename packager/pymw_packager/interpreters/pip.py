@@ -64,7 +64,7 @@ OURS = frozenset(
 )
 
 # pip runs in the user's current folder, for relative paths. Without -P it would import modules from there.
-PYTHON = [sys.executable, "-P"] if sys.version_info >= (3, 11) else [sys.executable]
+PYTHON = [sys.executable, "-P"]
 
 SETTING = re.compile(r"^(?P<section>[\w:-]+)\.(?P<name>[\w.-]+)=(?P<value>['\"].*['\"])$", re.MULTILINE)
 ENVIRONMENT = ":env:"

@@ -7,8 +7,8 @@ another one's modules may call what this interpreter's built-in ones lack.
 """
 
 import re
-import sys
 import tempfile
+import tomllib
 import zipfile
 from collections.abc import Callable, Iterator, Sequence
 from importlib import resources
@@ -29,11 +29,6 @@ from pymw_packager.interpreters import (
     stable_abi,
 )
 from pymw_packager.interpreters.conda.parts import Parts, usual_minor
-
-if sys.version_info >= (3, 11):
-    import tomllib
-else:
-    import tomli as tomllib
 
 FOLDER = "deploy_libs/"
 

@@ -6,8 +6,8 @@ program that freezes modules is built for WASI, too. So every machine makes the 
 
 import importlib
 import re
-import sys
 import tempfile
+import tomllib
 from collections.abc import Mapping, Sequence
 from functools import partial
 from importlib import resources
@@ -20,11 +20,6 @@ from pymw_packager.wasi import compiler, sources, webassembly
 from pymw_packager.wasi.compiler import Unit
 from pymw_packager.wasi.facts import VERSION
 from pymw_packager.zig import zig_version
-
-if sys.version_info >= (3, 11):
-    import tomllib
-else:
-    import tomli as tomllib
 
 # The native code: the wheel has it inside pymw_platforms, a checkout beside it.
 _PLATFORMS = Path(str(resources.files("pymw_platforms")))

@@ -1,9 +1,9 @@
 """Provides the wasi runtime's sources: fetches pinned archives, unpacks them and applies our patches."""
 
 import re
-import sys
 import tarfile
 import tempfile
+import tomllib
 from collections.abc import Callable, Iterator, Mapping
 from importlib import resources
 from pathlib import Path
@@ -13,11 +13,6 @@ from pymw_packager.debian import apt
 from pymw_packager.errors import FetchError, FormatError, MissingToolError, UsageError
 from pymw_packager.files import error_context, sha256_of
 from pymw_packager.interpreters import pip
-
-if sys.version_info >= (3, 11):
-    import tomllib
-else:
-    import tomli as tomllib
 
 KIND = "sources"
 KEYRING = Path("/usr/share/keyrings/debian-archive-keyring.gpg")

@@ -5,7 +5,6 @@ from __future__ import annotations
 import logging
 import os
 import subprocess
-import sys
 from pathlib import Path
 
 import pytest
@@ -141,7 +140,6 @@ class Files:
             assert isinstance(future.exception(SOON), errors.WorkerDied)
         assert future.files == {} and "half.csv" not in caplog.text
 
-    @pytest.mark.only_if(sys.version_info >= (3, 11), reason="needs notes of exceptions")
     @pytest.mark.needs("takes_files", "own_processes")
     def test_a_file_that_only_the_program_has_is_explained(self, master):
         error = master.options(outputs="*").submit(read_relative, "README.md").exception(SOON)

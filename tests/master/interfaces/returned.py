@@ -2,7 +2,6 @@
 
 import dataclasses
 import enum
-import sys
 import threading
 from collections import defaultdict
 from types import MethodType, SimpleNamespace
@@ -69,7 +68,7 @@ def fail_frozen():
 
 
 def fail_in_a_group():
-    raise ExceptionGroup("two", [ValueError(1), Coded(2, where="group")])  # noqa: F821
+    raise ExceptionGroup("two", [ValueError(1), Coded(2, where="group")])
 
 
 def time_out():
@@ -156,7 +155,6 @@ class Returned:
         if self.own_processes:
             assert "in fail_if_3" in str(caught.value.__cause__)
 
-    @pytest.mark.only_if(sys.version_info >= (3, 11), reason="needs exception groups")
     def test_exception_groups_come_back(self, master):
         error = master.submit(fail_in_a_group).exception(SOON)
         assert [type(each) for each in error.exceptions] == [ValueError, Coded]

@@ -118,7 +118,7 @@ class Node:
 def follows():
     return repr(Node(1, Node(2))), repr(typing.get_type_hints(Node)), Node(1) == Node(2)
 """
-SOURCES = [(PROGRAM, (3, 10)), (GROUPS, (3, 11)), (NEWER, (3, 12)), (NEWEST, (3, 14))]
+SOURCES = [(PROGRAM, (3, 11)), (GROUPS, (3, 11)), (NEWER, (3, 12)), (NEWEST, (3, 14))]
 CALLS = ["in_metres", "takes_parameters", "has_a_mark", "calls_a_library", "fills_a_structure"]
 CALLS += ["generic", "names_a_type"] if sys.version_info >= (3, 12) else []
 CALLS += ["total", "follows"] if sys.version_info >= (3, 14) else []
@@ -212,7 +212,6 @@ class SameAsHere:
     ) -> None:
         assert master.submit(program[name]).result(SOON) == program[name]()
 
-    @pytest.mark.only_if(sys.version_info >= (3, 11), reason="groups of exceptions are newer")
     def test_a_group_of_exceptions_comes_back_as_itself(
         self, master: pymw.Master, program: dict[str, Any]
     ) -> None:

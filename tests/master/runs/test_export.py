@@ -82,7 +82,7 @@ VALUES: list[tuple[Any, Any]] = [
     (bytearray(b"ab"), {"base64": "YWI="}),
     (1 + 2j, {"real": 1.0, "imag": 2.0}),
     (datetime.date(2024, 2, 29), "2024-02-29"),
-    (datetime.datetime(2024, 2, 29, 1, 2, tzinfo=datetime.timezone.utc), "2024-02-29T01:02:00+00:00"),
+    (datetime.datetime(2024, 2, 29, 1, 2, tzinfo=datetime.UTC), "2024-02-29T01:02:00+00:00"),
     (datetime.timedelta(minutes=1), 60.0),
     (decimal.Decimal("1.10"), "1.10"),
     (fractions.Fraction(1, 3), "1/3"),

@@ -136,7 +136,7 @@ VALUES: list[Any] = [
         datetime.time(1),
         datetime.timedelta(1, 2, 3),
     ),
-    *(datetime.timezone.utc, zoneinfo.ZoneInfo("UTC"), types.SimpleNamespace(a=1), uuid.UUID(int=1)),
+    *(datetime.UTC, zoneinfo.ZoneInfo("UTC"), types.SimpleNamespace(a=1), uuid.UUID(int=1)),
     *(
         pathlib.PurePosixPath("a/" * 200),
         pathlib.PurePosixPath("ab/" * 200),

@@ -94,10 +94,8 @@ def endless():
     for each in knot:
         each.extend(knot)
     yield "lists that are in each other", Part(ValueError, knot)
-    if sys.version_info >= (3, 11):
-        group = ExceptionGroup  # noqa: F821
-        yield "groups", doubled(ValueError(1), 40, lambda each: Part(group, "m", [each, each]))
-        yield "deep groups", doubled(ValueError(1), 300, lambda each: Part(group, "m", [each]))
+    yield "groups", doubled(ValueError(1), 40, lambda each: Part(ExceptionGroup, "m", [each, each]))
+    yield "deep groups", doubled(ValueError(1), 300, lambda each: Part(ExceptionGroup, "m", [each]))
 
 
 def show(error):

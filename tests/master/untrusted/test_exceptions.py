@@ -3,7 +3,6 @@
 import json
 import pickle
 import subprocess
-import sys
 
 import pytest
 from pymw import errors, results
@@ -70,9 +69,8 @@ def test_causes_contexts_and_notes_come_back():
     assert isinstance(found.__cause__.__cause__, errors.RemoteTraceback)
 
 
-@pytest.mark.only_if(sys.version_info >= (3, 11), reason="needs exception groups")
 def test_exception_groups_come_back():
-    found = came_back(ExceptionGroup("two", [ValueError(1), Coded(2, where="x")]))  # noqa: F821
+    found = came_back(ExceptionGroup("two", [ValueError(1), Coded(2, where="x")]))
     assert (found.message, [type(each) for each in found.exceptions]) == ("two", [ValueError, Coded])
 
 

@@ -43,7 +43,7 @@ PLAIN: list[Any] = [
     datetime.datetime(2020, 1, 1, tzinfo=HOUR, fold=1),
     datetime.date(9999, 12, 31),
     datetime.time(1, 2, 3, 4, fold=1),
-    datetime.time(1, 2, tzinfo=datetime.timezone.utc),
+    datetime.time(1, 2, tzinfo=datetime.UTC),
     datetime.timedelta(-1, 2, 3),
     Decimal("1.50"),
     Decimal("-sNaN1"),

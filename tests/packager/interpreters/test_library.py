@@ -1,7 +1,6 @@
 """The standard library: what travels, and how it is compiled."""
 
 import marshal
-import sys
 import zipfile
 from importlib.machinery import FrozenImporter
 from pathlib import Path
@@ -35,12 +34,11 @@ def test_compiled_modules_name_no_folder_and_hold_no_time(tmp_path: Path) -> Non
     assert str(tmp_path).encode() not in content
 
 
-@pytest.mark.only_if(sys.version_info >= (3, 11), reason="older Pythons know no columns")
 def test_compiled_modules_keep_lines_and_leave_out_columns(tmp_path: Path) -> None:
     library.write(MODULES, library.RUNNING, tmp_path / "library.zip", lambda step: None)
     _, code = compiled(tmp_path / "library.zip", "package/module.pyc")
     (function,) = (constant for constant in code.co_consts if isinstance(constant, CodeType))
-    positions = set(function.co_positions())  # type: ignore[attr-defined, unused-ignore]
+    positions = set(function.co_positions())
     assert {line for line, *_ in positions} == {3, 4}
     assert {column for *_, column in positions} == {None}
 
@@ -86,12 +84,10 @@ def test_a_lean_library_says_of_what_it_lacks_how_to_get_it() -> None:
 def test_a_lean_library_has_compiled_only_what_every_task_imports(tmp_path: Path) -> None:
     modules = dict.fromkeys(["pickle.py", "datetime.py", "os.py", "pdb.py"], b"")
     library.write(modules, library.RUNNING, tmp_path / "library.zip", lambda step: None, is_lean=True)
-    not_frozen = {"os.pyc"} if sys.version_info < (3, 11) else set()
     with zipfile.ZipFile(tmp_path / "library.zip") as file:
-        assert set(file.namelist()) == {"pickle.pyc", "datetime.py", "pdb.py", *not_frozen}
+        assert set(file.namelist()) == {"pickle.pyc", "datetime.py", "pdb.py"}
 
 
-@pytest.mark.only_if(sys.version_info >= (3, 11), reason="older Pythons have few frozen modules")
 def test_what_a_lean_library_leaves_to_the_interpreter_is_frozen_there() -> None:
     names = [name.replace("/", ".") for name in sorted(contents.FROZEN)]
     assert not any(map(contents.is_not_lean, names))

@@ -9,7 +9,6 @@ from __future__ import annotations
 import os
 import re
 import shlex
-import sys
 from collections.abc import Iterable
 from contextlib import suppress
 from itertools import islice
@@ -93,8 +92,8 @@ def explain(
 
 
 def add_note(error: BaseException | None, hint: str) -> None:
-    """Add a hint to an exception, if there is one and this Python has notes."""
-    if error is not None and sys.version_info >= (3, 11):
+    """Add a hint to an exception, if there is one."""
+    if error is not None:
         BaseException.add_note(error, hint)
 
 

@@ -205,7 +205,7 @@ def _called(function: Callable[..., Any], args: tuple[Any, ...], kwargs: dict[st
 
     Removes trace functions that it leaves behind: they would see, and disturb, the following code.
     """
-    hooks: list[tuple[Callable[..., Any], Any]]
+    hooks: list[tuple[Callable[[Any], None], Any]]
     hooks = [(sys.setprofile, sys.getprofile()), (sys.settrace, sys.gettrace())]
     try:
         return function(*args, **kwargs)

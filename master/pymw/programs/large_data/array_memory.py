@@ -23,9 +23,8 @@ def bytes_of(array: Any, order: str = "C") -> memoryview:
 
 def address_of(array: Any) -> int:
     """Return the address of the element with the index 0."""
-    address: int
     address, _is_read_only = array.__array_interface__["data"]
-    return address
+    return int(address)
 
 
 def address_of_buffer(data: memoryview) -> int:

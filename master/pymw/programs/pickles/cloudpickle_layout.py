@@ -59,24 +59,21 @@ def has_class_attributes(reduction: Any) -> bool:
 def function_attributes(reduction: Any) -> dict[str, Any]:
     """Return the attributes that a reduced function gets; "__globals__" has its variables."""
     _, _, state, *_ = reduction
-    attributes: dict[str, Any]
-    _, attributes = state
+    attributes: dict[str, Any] = state[1]
     return attributes
 
 
 def class_attributes(reduction: Any) -> dict[str, Any]:
     """Return the attributes that a reduced class gets after it is made."""
     _, _, state, *_ = reduction
-    attributes: dict[str, Any]
-    attributes, _ = state
+    attributes: dict[str, Any] = state[0]
     return attributes
 
 
 def class_body(reduction: Any) -> dict[str, Any]:
     """Return the attributes with which a reduced class is made; not for an Enum."""
     _, arguments, *_ = reduction
-    body: dict[str, Any]
-    _metaclass, _name, _bases, body, *_ = arguments
+    body: dict[str, Any] = arguments[3]  # after the metaclass, the name and the bases
     return body
 
 

@@ -76,7 +76,6 @@ def _explained(
     reason = f"{refused}, and for {listed(others)}" if others else refused
     explained = UntrustedResult(f"{reason}; {words}{TRUSTED_ADVICE}", refused.asked, refused.data)
     if isinstance(value, Exception):
-        if hasattr(value, "add_note"):
-            value.add_note(f"Not all of this exception was read: {words}")
+        value.add_note(f"Not all of this exception was read: {words}")
         explained.raised = value
     return explained

@@ -326,7 +326,7 @@ def _built_in_base(cls: type) -> type:
     if libraries.new(cls) is not None:
         return object
     base: Any = raised.built_in(cls)
-    is_group = base.__name__ == "BaseExceptionGroup" and issubclass(cls, Exception)
+    is_group = base is BaseExceptionGroup and issubclass(cls, Exception)
     known = issubclass(base, Exception) or issubclass(cls, enum.Enum) or base in (*_VALUES, *_FILLED, tuple)
     if (known or is_group) and not program_classes.is_compiled(cls):
         return base  # type: ignore[no-any-return]

@@ -33,7 +33,7 @@ STANDARD: dict[Key, type[Exception]] = {
 BY_NAME = ("pymw_worker.raised", "build_by_name")  # what a worker's pickle calls for each exception
 
 # These look into their arguments, where a class of the user's could have methods.
-_PARSING = (OSError, SyntaxError, UnicodeError, ImportError, getattr(builtins, "ExceptionGroup", OSError))
+_PARSING = (OSError, SyntaxError, UnicodeError, ImportError, ExceptionGroup)
 _PARSED = ATOMS | {tuple, list}
 
 _METHODS = (FunctionType, classmethod, staticmethod, property)
@@ -174,7 +174,7 @@ def _safe_attributes(cls: type, given: dict[str, Any]) -> dict[str, Any]:
 
 
 def _is_acted_on(cls: type, name: str, value: Any) -> bool:
-    if name == "print_file_and_line":  # makes a SyntaxError of any exception, for Python 3.10 and 3.11
+    if name == "print_file_and_line":  # makes a SyntaxError of any exception, for Python 3.11
         return True
     if issubclass(cls, ImportError) and name in ("name", "path", "name_from"):
         # The module is imported only to look for name_from in it.

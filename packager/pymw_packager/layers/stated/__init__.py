@@ -12,7 +12,6 @@ from __future__ import annotations
 
 import re
 import shlex
-import sys
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 from pathlib import Path
@@ -107,10 +106,8 @@ def _of_requirements(text: str, file: Path) -> Statement:
 
 
 def _toml(text: str, file: Path) -> dict[str, Any]:
-    if sys.version_info >= (3, 11):
-        import tomllib
-    else:
-        import tomli as tomllib
+    import tomllib
+
     try:
         return dict(tomllib.loads(text))
     except tomllib.TOMLDecodeError as error:

@@ -107,7 +107,7 @@ def _trimmed_records(records: Any) -> Any:
     if not _has_gaps(records.dtype) or records.dtype.hasobject:  # objects are pickled field by field
         return records
     source = numpy.asarray(records)
-    copy = numpy.zeros(source.shape, source.dtype, "F" if numpy.isfortran(source) else "C")
+    copy = numpy.zeros(source.shape, source.dtype, "F" if source.flags.fnc else "C")
     _copy_fields(source, copy)
     if isinstance(records, numpy.void):
         return copy[()]

@@ -62,7 +62,7 @@ class MutableValues:
                 (self._small_arrays if _is_small_and_plain(array) else self._others).append(array)
             return []
         if issubclass(kind, type):  # each instance leads to its class, which is watched as a definition
-            objects = [cls for cls in objects if not is_definition(cls)]
+            objects = [cls for cls in objects if cls not in _MUTABLE and not is_definition(cls)]
         is_plain = kind in _MUTABLE or (
             plain_classes.is_plain(kind) and not any(map(handles.reduced, objects))
         )

@@ -102,7 +102,7 @@ import dataclasses
 if typing.TYPE_CHECKING:
     from collections.abc import Sequence
 
-unused = open(__import__("os").devnull)
+unused = (cannot for cannot in "be pickled")
 
 
 def total(numbers: Sequence[float] = (1, 2)):

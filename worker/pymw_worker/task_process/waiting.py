@@ -235,8 +235,12 @@ class Waiting(object):
 
 
 def _on_event(event, arguments):
-    if _outstanding and event != "builtins.id":  # that one comes millions of times
-        _outstanding[0]._take_event(event, arguments)
+    if not _outstanding or event == "builtins.id":  # that one comes millions of times
+        return
+    # Since Python 3.14 each call through ctypes is announced, also those that gather our evidence.
+    if event == "ctypes.call_function" and _is_ours(sys._getframe(1)):
+        return
+    _outstanding[0]._take_event(event, arguments)
 
 
 def _on_tick(number, frame):

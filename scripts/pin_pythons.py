@@ -1,7 +1,9 @@
 """Pins the newest Pythons of conda-forge: `python scripts/pin_pythons.py`."""
 
 import asyncio
+import importlib
 import itertools
+from functools import partial
 from typing import Any
 
 from pymw_packager import tools
@@ -27,14 +29,19 @@ HEADING = "# Written by `python scripts/pin_pythons.py`: platform, Pythons, file
 async def _solve(rattler: Any, gateway: Any, sources: list[str], platform: str, python: str) -> list[Any]:
     """Return the records of the packages that a Python, such as ``3.11.*``, needs."""
     subdir, system, _ = TARGETS[platform]
-    records = await rattler.solve(
+    no_solution = importlib.import_module("rattler.exceptions").SolverError
+    solve = partial(
+        rattler.solve,
         sources,
         python_specs(platform, python),
         gateway=gateway,
         platforms=[subdir, "noarch"],
         virtual_packages=virtual_packages(rattler, system),
-        constraints=CONSTRAINTS,
     )
+    try:
+        records = await solve(constraints=CONSTRAINTS)
+    except no_solution:  # the constraints only keep the download small
+        records = await solve()
     return [record for record in records if is_used(platform, record.name.normalized)]
 
 

@@ -54,14 +54,20 @@ QUICK = ["--quick", *sorted(map(str, ROOT.glob("tests/master/test_*.py")))]
 @pytest.fixture(params=[OLDEST, NEWEST])
 def python(request: pytest.FixtureRequest, find_python: Callable[[str], Path], tmp_path: Path) -> Path:
     """The Python of a new environment in which PyMW is installed."""
-    if request.param == OLDEST:
-        base = find_python(OLDEST)
-    else:
-        require(LINUX.is_this_host(), "x86_64 Linux, for the newest Python")
-        runtime = parts.python(LINUX, NEWEST, print)
-        base = runtime.folder / runtime.executable
-    run([tools.program("uv"), "venv", "--python", base, tmp_path / "env"])
-    python = tmp_path / "env" / "bin" / "python"
+    base = find_python(OLDEST) if request.param == OLDEST else of_conda_forge(NEWEST)
+    return environment(base, tmp_path / "env")
+
+
+def of_conda_forge(minor: str) -> Path:
+    require(LINUX.is_this_host(), "x86_64 Linux, for the newest Python")
+    runtime = parts.python(LINUX, minor, print)
+    return runtime.folder / runtime.executable
+
+
+def environment(base: Path, folder: Path) -> Path:
+    """Make an environment with PyMW, and return its Python."""
+    run([tools.program("uv"), "venv", "--python", base, folder])
+    python = folder / "bin" / "python"
     install(python, "-e", ".")
     return python
 
@@ -82,12 +88,7 @@ def run(command: list[str | Path], folder: Path = ROOT) -> None:
 @pytest.mark.timeout(1200)
 @pytest.mark.parametrize("version", ADMITTED)
 def test_the_analyses_of_bytecode_know_each_python(version: str, find_python: Callable[[str], Path]) -> None:
-    if Version(version) < Version(NEWEST):
-        python = find_python(version)
-    else:
-        require(LINUX.is_this_host(), "x86_64 Linux, for the newest Python")
-        runtime = parts.python(LINUX, version, print)
-        python = runtime.folder / runtime.executable
+    python = find_python(version) if Version(version) < Version(NEWEST) else of_conda_forge(version)
     # The few packages that the analyses import have no compiled parts, so any Python can use ours.
     variables = {**os.environ, "PYTHONPATH": os.pathsep.join([*SOURCES, sysconfig.get_path("purelib")])}
     command = [python, "-B", ROOT / "tests/master/bytecode_checks.py"]
@@ -119,28 +120,12 @@ class TestEverything:
         run([python, "-m", "pytest", "-q", "--tb=short", ignored, *folders, *QUICK])
 
 
-@only_soaking("installs another Python")
+@pytest.mark.slow
 def test_lazy_imports_and_the_values_of_python_3_15(tmp_path: Path) -> None:
-    require(LINUX.is_this_host(), "x86_64 Linux, for the newest Python")
-    runtime = parts.python(LINUX, "3.15", print)
-    uv, python = tools.program("uv"), tmp_path / "env" / "bin" / "python"
-    subprocess.run(
-        [uv, "venv", "--python", runtime.folder / runtime.executable, tmp_path / "env"], check=True
-    )
-    # Only what these interfaces need: some of the servers' packages have no wheels for it yet.
-    packages = ["cloudpickle", "cryptography", "httpx", "installer", "jinja2", "packaging", "pathspec"]
-    packages += ["filelock", "platformdirs", "rich", "vermin", "webencodings"]
-    subprocess.run(
-        [uv, "pip", "install", "--python", python, "-c", ROOT / "requirements.lock", *packages], check=True
-    )
-    # Nor has zstandard, and this Python lacks the headers to compile it. `generic` only imports it.
-    (site_packages,) = (tmp_path / "env").glob("lib/python*/site-packages")
-    (site_packages / "zstandard.py").touch()
+    python = environment(of_conda_forge("3.15"), tmp_path / "env")
     shutil.copy(ROOT / "tests/master/rule_programs/newest_python.py", tmp_path)
-    sources = os.pathsep.join(SOURCES)
     for options in ([], ["-X", "lazy_imports=all"]):
         for interface in ("multicore", "generic"):
             command = [python, *options, "newest_python.py", interface]
-            variables = {**os.environ, "PYTHONPATH": sources}
-            done = subprocess.run(command, cwd=tmp_path, env=variables, capture_output=True, check=False)
+            done = subprocess.run(command, cwd=tmp_path, capture_output=True, check=False)
             assert (done.returncode, done.stderr) == (0, b"")

@@ -1,12 +1,12 @@
 # The server of `pymw project` in a container, for those who use one; docs/owners/embedded-project.md says how. It needs none.
-FROM debian:bookworm-slim AS build
+# Debian 13 has Python 3.13, the newest one that PyMW can also embed for 32-bit Linux.
+FROM debian:trixie-slim AS build
 RUN apt-get update && apt-get install --yes --no-install-recommends python3 python3-venv
 COPY . /src
 # pip stays, as pymw-package fetches Pythons and modules with it.
-RUN python3 -m venv /opt/pymw && /opt/pymw/bin/pip install --no-cache-dir /src \
-    && /opt/pymw/bin/pip uninstall --yes setuptools
+RUN python3 -m venv /opt/pymw && /opt/pymw/bin/pip install --no-cache-dir /src
 
-FROM debian:bookworm-slim
+FROM debian:trixie-slim
 RUN apt-get update && apt-get install --yes --no-install-recommends ca-certificates python3 \
     && rm -rf /var/lib/apt/lists/*
 COPY --from=build /opt/pymw /opt/pymw

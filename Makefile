@@ -1,8 +1,7 @@
 # PyMW: what one types here. `demo`, `check` and `test` first set up what they need (scripts/setup).
-# PYTHON=/path/to/python3.12 picks the interpreter of .venv; ARGS="-k checkpoint" goes to pytest.
+# .venv gets the Python that .python-version names, if it is installed, or else python3. PYTHON=/path/to/python3.15
+# picks another one. ARGS="-k checkpoint" goes to pytest.
 
-PYTHON ?= python3
-export PYTHON
 # Only the command line sets these: a variable of the environment must not make CI run fewer tests.
 PART =
 NO_WORKFLOW =
@@ -39,6 +38,7 @@ help:
 	@echo 'make docs    build the web site with the API reference, in build/site'
 	@echo 'make programs  compile what volunteers run again, after a change in platforms/launcher or platforms/wasi'
 	@echo 'make clean   remove what was built here, .venv included'
+	@echo 'PYTHON=python3.15 makes .venv with that Python (3.11 or newer), instead of the one in .python-version'
 
 demo:
 	@scripts/setup $(if $(findstring --browser,$(ARGS)),browser,demo)

@@ -94,6 +94,7 @@ class CodeBundle:
         failure_note: For the exceptions of its tasks: what the program has registered, and they lack.
         sources: Where its modules were read; after `with_modules`, only those that this has read.
         makes_calls: Whether its function takes a list of calls; see several_calls.making_calls.
+        calls_key: What `makes_calls` adds to its keys.
         may_report: Whether its code may call `report` or `checkpoint.every`.
     """
 
@@ -120,6 +121,7 @@ class CodeBundle:
     failure_note: str = field(default="", repr=False, compare=False)
     sources: Sources = field(default_factory=Sources, repr=False, compare=False)
     makes_calls: bool = False
+    calls_key: str = field(default=old_bundles.CALLS_KEY, repr=False)
     may_report: bool = False
 
     @property
@@ -210,7 +212,7 @@ class CodeBundle:
         if python is None:
             python = self._python_for_key()
         archive = container.read(data, bundle.KIND)
-        digests = {old_bundles.CALLS_MEMBER: old_bundles.CALLS_KEY} if self.makes_calls else {}
+        digests = {old_bundles.CALLS_MEMBER: self.calls_key} if self.makes_calls else {}
         for name, member in archive.members.items():
             if of_module and name.startswith(_MODULES) and name.endswith(".py"):
                 digests[name] = of_module(archive.read(name)).hex()

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import json
+from dataclasses import replace
 
 from pymw.interfaces import task_imports
+from pymw.programs.bundles import old_bundles
 from pymw.programs.changes import fingerprint
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.settings import time_zone
@@ -32,18 +34,15 @@ class FunctionKeys:
 
         `context` is the key of whatever else its results depend on.
         """
-        key, source = bundle.key, bundle.lasting_key()
-        if context:
-            key, source = (
-                fingerprint.of_parts([key, context]),
-                source and fingerprint.of_parts([source, context]),
-            )
+        key, source = _keys(bundle, context)
         if key not in self._store.functions:
             key = (
                 self._of_other_python(source, bundle) or self._of_earlier_release(key, bundle, options) or key
             )
         if key not in self._store.functions:
             key = self._with_other_calls_module(bundle, context) or key
+        if key not in self._store.functions:
+            key = self._of_python_3_10(bundle, context) or key
         if key not in self._store.functions:
             key = self._with_whole_storages(bundle, context) or key
         if stated := self._other_packages(key, bundle.entry, options):
@@ -141,6 +140,13 @@ class FunctionKeys:
                 return key
         return None
 
+    def _of_python_3_10(self, bundle: CodeBundle, context: bytes) -> bytes | None:
+        """Return the key under which PyMW 1.11.0 has stored this function's chunks under Python 3.10."""
+        if not (bundle.makes_calls and self._last_of_earlier_programs):
+            return None
+        key, source = _keys(replace(bundle, calls_key=old_bundles.CALLS_KEY_OF_3_10), context)
+        return key if key in self._store.functions else self._of_other_python(source, bundle)
+
     def _with_whole_storages(self, bundle: CodeBundle, context: bytes) -> bytes | None:
         """Return the key under which PyMW 1.x has stored a function that reads a part of a tensor."""
         earlier = self._whole_storages.bundle(bundle)
@@ -148,3 +154,11 @@ class FunctionKeys:
             return None
         key = fingerprint.of_parts([earlier.key, context]) if context else earlier.key
         return key if key in self._store.functions else self._with_other_calls_module(earlier, context)
+
+
+def _keys(bundle: CodeBundle, context: bytes) -> tuple[bytes, bytes | None]:
+    """Return a function's key and its lasting key, both with the context."""
+    key, source = bundle.key, bundle.lasting_key()
+    if not context:
+        return key, source
+    return fingerprint.of_parts([key, context]), source and fingerprint.of_parts([source, context])

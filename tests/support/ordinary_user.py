@@ -84,7 +84,9 @@ def _without_boinc(folder: Path) -> Iterator[str]:
 
 def _with_python() -> Iterator[str]:
     """Let the user reach this Python and PyMW, although they may be in root's home folder."""
-    needed = sorted({Path(path).resolve() for path in (sys.base_prefix, sys.prefix, ROOT)})
+    # The environment knows its Python by a path that may lead through a link.
+    folders = {Path(path) for path in (sys.base_prefix, sys.prefix, ROOT)}
+    needed = sorted(folders | {folder.resolve() for folder in folders})
     closed = set()
     for descriptor, path in enumerate(needed, 20):
         yield f"exec {descriptor}< {shlex.quote(str(path))}"

@@ -12,7 +12,7 @@ run := .venv/bin/python -m
 side_by_side := -n 6 --dist loadfile --no-loadscope-reorder
 times = --durations=10 --times=build/$@-times.tsv
 
-.PHONY: help demo quick test test-all test-workflow soak coverage fault-matrix reach machines figures check docs programs clean
+.PHONY: help demo quick test test-all test-workflow test-python311 soak coverage fault-matrix reach machines figures check docs programs clean
 .PHONY: endurance release-check compare features equal-wheels beyond-ci
 .DEFAULT_GOAL := help
 
@@ -22,8 +22,9 @@ help:
 	@echo 'make quick   run the tests that take no time'
 	@echo 'make test    test what a user of Linux meets, and a task on each first platform'
 	@echo '             (instead, PART=worker runs all tests of one part, and ARGS="-k checkpoint" those it names)'
-	@echo 'make test-all  run all tests that CI runs, including those of make test'
+	@echo 'make test-all  run all tests that CI runs with the Python of .venv, including those of make test'
 	@echo 'make test-workflow  run those of them that GitHub runs on other systems, without root'
+	@echo 'make test-python311  run the rest of CI: the tests whose program needs Python 3.11'
 	@echo 'make soak    run the variations, and repeat what depends on chance much more often'
 	@echo 'make coverage  run the tests, and list the lines that none reaches (Python 3.12 or newer)'
 	@echo 'make fault-matrix  bring about every fault, and write docs/contributors/fault-matrix.md'
@@ -59,6 +60,12 @@ test-workflow:
 	@scripts/setup check
 	scripts/without-root $(run) pytest $(side_by_side) -n 2 $(times) --quick tests/master
 
+# It runs beside `make test-all`, so pytest gets another cache. Without a Python 3.11, scripts/setup says so.
+test-python311:
+	@scripts/setup test-python311
+	[ ! -d build/python311 ] || build/python311/bin/python -m pytest $(side_by_side) -n 2 $(times) \
+		-o cache_dir=build/python311/pytest-cache -m python311 $(ARGS)
+
 quick:
 	@scripts/setup check
 	$(run) pytest $(side_by_side) -n 3 --quick -m "not moderate" $(ARGS)
@@ -67,6 +74,9 @@ soak:
 	@scripts/setup soak
 	@scripts/libraries models
 	PYMW_SOAK=1 $(run) pytest $(side_by_side) -m soak --timeout=3600 $(times) --reach=docs/contributors/reach.md $(ARGS)
+ifndef ARGS
+	PYMW_SOAK=1 $(MAKE) test-python311 ARGS=--timeout=3600
+endif
 ifdef PYMW_BOINC_PROJECT
 	$(run) pytest -n 0 -m boinc_server --timeout=3600 $(ARGS)
 endif
@@ -115,6 +125,9 @@ beyond-ci:
 	@scripts/setup soak
 	@scripts/libraries models
 	$(run) pytest $(side_by_side) --beyond-ci -m "not boinc_server" --timeout=3600 $(times) $(ARGS)
+ifndef ARGS
+	$(MAKE) test-python311 ARGS="--beyond-ci --timeout=3600"
+endif
 ifdef PYMW_BOINC_PROJECT
 	$(run) pytest -n 0 -m boinc_server --timeout=3600 $(ARGS)
 endif

@@ -236,6 +236,7 @@ def computes(lab: Lab, client: Volunteer, platform: str) -> tuple[str, int]:
 @pytest.mark.parametrize("platform", more(LINUX_32))  # CI has the next test
 @pytest.mark.slow
 @pytest.mark.timeout(1200)
+@pytest.mark.python311(reason="a pickled function goes to 32-bit Linux, which has only Debian's Pythons")
 def test_a_real_client_of_32_bit_linux_gets_its_app_version(
     boinc_client: None, chroot: Chroot, chroot_folder: Path, packages: Packages, tmp_path: Path, platform: str
 ) -> None:

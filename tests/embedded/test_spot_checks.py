@@ -123,6 +123,7 @@ def test_a_computer_that_falsifies_every_value_is_found(lab):
     )
 
 
+@pytest.mark.python311(reason="a pickled function goes to 32-bit Linux, which has only Debian's Pythons")
 def test_an_overflow_on_one_32_bit_client_is_found(boinc_client, packages, chroot, chroot_folder, tmp_path):
     def with_numpy(name):
         return packages.get(name, prefer="embedded", requirements=("numpy",))

@@ -1,6 +1,7 @@
 """A cluster whose user has installed PyMW in a virtual environment, and runs programs on its shared disk.
 
 The one node is also the login node. Its programs reach the project, which is outside, by its URL.
+The node's Python uses the compiled packages of the tests' own, so these tests need the mark `python311`.
 """
 
 import json
@@ -14,7 +15,6 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
-import pytest
 from pymw_packager import task_keys
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project
@@ -28,10 +28,6 @@ from tests.support.packages import Packages
 
 PYTHON = "3.11"  # of the node's Debian
 SITE = f"ada/venv/lib/python{PYTHON}/site-packages"
-WITH_NODES_PYTHON = pytest.mark.only_if(
-    sysconfig.get_python_version() == PYTHON and sys.platform == "linux",
-    reason="the node's Python uses the compiled packages of this one",
-)
 _SOURCES = ("master", "packager", "platforms", "worker")
 # The node's Python is only unpacked, so it has no compiled modules yet.
 _PROFILE = """

@@ -14,7 +14,11 @@ from tests.support.packages import Packages
 from tests.support.soak import only_soaking
 from tests.support.waiting import wait_for
 
-pytestmark = [pytest.mark.slow, login_node.WITH_NODES_PYTHON, only_soaking("they wait for Slurm's limits")]
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.python311(reason="the node has it"),
+    only_soaking("they wait for Slurm's limits"),
+]
 
 OWN_SCRIPT = b"#!/bin/sh\n#SBATCH --time=1\nexport DATASET=first\nsh join.sh\n"
 UNTIL_SECOND_JOB = """

@@ -13,7 +13,7 @@ from tests.support.packages import Packages
 from tests.support.soak import only_soaking
 from tests.support.waiting import wait_for
 
-pytestmark = [pytest.mark.slow, login_node.WITH_NODES_PYTHON]
+pytestmark = [pytest.mark.slow, pytest.mark.python311(reason="the node has it")]
 
 PROGRAM = """
 import json, os, time

@@ -14,7 +14,7 @@ from tests.support.soak import more, only_soaking
 from tests.support.waiting import wait_for
 from tests.worker.restricted import WITH_ONLY_SECCOMP
 
-pytestmark = [pytest.mark.slow, login_node.WITH_NODES_PYTHON]
+pytestmark = [pytest.mark.slow, pytest.mark.python311(reason="the node has it")]
 
 # The package `forces` has a compiled part and a table, and no index has it.
 SET_UP = """

@@ -86,7 +86,7 @@ def test_lambdas_of_a_line_and_dataclasses_are_the_same_there(
     assert run(find_python("3.13"), LOADING, tmp_path) == here
 
 
-@pytest.mark.only_if(sys.version_info < (3, 12), reason="these compile comprehensions as the runtime does")
+@pytest.mark.python311(reason="later versions compile comprehensions as the runtime does")
 def test_lambdas_that_another_version_may_swap_are_refused(tmp_path: Path) -> None:
     program = (
         "made = [f for f in map(lambda x: (lambda y: y), [3]) if (lambda x: x)(f)]; again = lambda x: x * 3\n"

@@ -62,6 +62,7 @@ def bits():
 
 
 @pytest.mark.timeout(1200)
+@pytest.mark.python311(reason="a pickled function goes to 32-bit Linux, which has only Debian's Pythons")
 def test_from_a_bare_build_to_a_value_from_a_real_client(boinc_client, chroot, chroot_folder):
     trial, create, rebuild, serve = commands(shell(f"pymw-package --platform {LINUX_32}"))
     printed = shell(trial)

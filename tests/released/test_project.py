@@ -57,7 +57,7 @@ def test_the_upgraded_database_is_like_a_new_one(layout, tmp_path):
 
 
 @pytest.mark.skipif(platform.machine() != "x86_64", reason="the stored app version is for x86_64")
-@pytest.mark.only_if(sys.version_info[:2] == (3, 11), reason="compiled code differs between versions")
+@pytest.mark.python311(reason="the stored functions are compiled for it")
 def test_a_project_is_upgraded_while_a_client_computes(layout, tmp_path, boinc_client, packages):
     queued = rows(layout, "SELECT name FROM workunit ORDER BY id")
     said = tmp_path / "said"

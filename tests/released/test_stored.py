@@ -68,7 +68,7 @@ def test_a_killed_run_continues(release: str, tmp_path: Path, monkeypatch: pytes
 
 
 @pytest.mark.slow
-@pytest.mark.only_if(sys.version_info[:2] == (3, 11), reason="compiled code differs between versions")
+@pytest.mark.python311(reason="the stored functions are compiled for it")
 def test_saved_chunks_are_not_computed_again(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     with tarfile.open(HERE / "chunked_run.tar.xz") as archive:
         extract(archive, tmp_path)
@@ -77,7 +77,7 @@ def test_saved_chunks_are_not_computed_again(tmp_path: Path, monkeypatch: pytest
 
 
 @pytest.mark.skipif(platform.machine() != "x86_64", reason="the stored app version is for x86_64")
-@pytest.mark.only_if(sys.version_info[:2] == (3, 11), reason="compiled code differs between versions")
+@pytest.mark.python311(reason="the stored functions are compiled for it")
 def test_a_client_of_the_project_continues_with_its_program(stored: Path, boinc_client: None) -> None:
     lab, port = stored / "lab", free_port()
     settings = (lab / "pymw_project.toml").read_text("utf-8")

@@ -20,7 +20,7 @@ from tests.support.archives import extract
 
 pytestmark = [
     pytest.mark.slow,
-    pytest.mark.only_if(sys.version_info[:2] == (3, 11), reason="compiled code differs between versions"),
+    pytest.mark.python311(reason="the stored functions are compiled for it"),
 ]
 
 FAILED = str([RuntimeError("not yet")] * 4)

@@ -1,6 +1,5 @@
 """Queued jobs of PyMW 1.11.0, whose bundles replace the worker's modules, run as guests beside new ones."""
 
-import sys
 import tarfile
 from pathlib import Path
 
@@ -13,7 +12,7 @@ from tests.support.archives import extract
 
 pytestmark = [
     pytest.mark.slow,
-    pytest.mark.only_if(sys.version_info[:2] == (3, 11), reason="compiled code differs between versions"),
+    pytest.mark.python311(reason="the stored functions are compiled for it"),
 ]
 
 STUDY = Path(__file__).parents[1] / "released" / "study_1.11.0.tar.xz"

@@ -50,6 +50,7 @@ ON_WINDOWS = {
     "test_sources.py": (),
     "test_waiting_tasks.py": (),
 }
+IS_PYTHON_311 = sys.version_info[:2] == (3, 11)
 _FILE_MARKS = re.compile(r"^pytestmark = (\[\n(?s:.*?)^\]|.*)", re.MULTILINE)
 MARKERS = (
     "slow: only in make test-all; for tests that take a second or more, and files with hardly any others",
@@ -59,6 +60,7 @@ MARKERS = (
     "real_parts: needs a Windows client or a Python 2.5, which environment variables name",
     "sample: see `sampled`",
     "only_if(condition, reason=...): deselected otherwise; for what no installation can change",
+    "python311(reason=...): deselected under other Pythons; make test-python311 runs it",
 )
 
 
@@ -73,7 +75,9 @@ def pytest_configure(config: pytest.Config) -> None:
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
-    """Don't even import the files that have no test for --quick. On Windows they may name Unix's signals."""
+    """Don't even import the files that have no test for this run. On Windows they may name Unix's signals."""
+    if config.getoption("markexpr") == "python311" and collection_path.match("test_*.py"):
+        return None if _names_python311(collection_path) else True
     if not config.getoption("--quick") or not collection_path.is_file():
         return None
     is_listed = collection_path.parent.name == "master" and collection_path.name in ON_WINDOWS
@@ -92,8 +96,14 @@ def marks_of_file(path: Path) -> frozenset[str]:
     return frozenset(re.findall(r"pytest\.mark\.(\w+)", statement[0]) if statement else ())
 
 
+def _names_python311(path: Path) -> bool:
+    return "mark.python311" in path.read_text(encoding="utf-8")
+
+
 def pytest_itemcollected(item: pytest.Item) -> None:
-    """Fail if a file's text misleads `marks_of_file`: other runs would leave that file out in silence."""
+    """Fail if a file's text misleads about its marks: other runs would leave that file out in silence."""
+    if item.get_closest_marker("python311") and not _names_python311(item.path):
+        raise pytest.UsageError(f"{item.nodeid} has the mark python311, which its own file must name")
     if lacking := marks_of_file(item.path) - {mark.name for mark in item.iter_markers()}:
         raise pytest.UsageError(
             f"{item.nodeid} lacks {sorted(lacking)}, which its `pytestmark` seems to have"
@@ -158,8 +168,11 @@ def is_promised(item: pytest.Item) -> bool:
 
 
 def unmet_conditions(item: pytest.Item) -> list[str]:
-    """Return the reasons of a test's marks `only_if` that do not hold here."""
-    return [mark.kwargs.get("reason", "") for mark in item.iter_markers("only_if") if not mark.args[0]]
+    """Return the reasons of a test's marks `only_if` and `python311` that do not hold here."""
+    reasons = [mark.kwargs.get("reason", "") for mark in item.iter_markers("only_if") if not mark.args[0]]
+    if item.get_closest_marker("python311") and not IS_PYTHON_311:
+        reasons.append("left to make test-python311")
+    return reasons
 
 
 def _applies(item: pytest.Item) -> bool:

@@ -1,4 +1,4 @@
-"""`.ci/run` runs the linters and the workflow's tests beside the others, and fails if any of them does."""
+"""`.ci/run` runs the linters and all kinds of tests side by side, and fails if any of them does."""
 
 import os
 import shutil
@@ -9,16 +9,19 @@ import pytest
 from tests.support.require import require
 from tests.support.selection import WORKFLOW_FOLDER
 
+GOALS = ("test-all", "test-workflow", "test-python311", "check")
 # Each goal waits for the start of the others.
 MAKE = """#!/bin/sh
 touch "began $1"
-until [ -e "began check" ] && [ -e "began test-all" ] && [ -e "began test-workflow" ]; do sleep 0.01; done
+for goal in $GOALS; do
+    until [ -e "began $goal" ]; do sleep 0.01; done
+done
 echo "output of $1 with CI=$CI"
 [ "$1" != "$FAILING" ]
 """
 
 
-@pytest.mark.parametrize("failing", ["", "check", "test-all", "test-workflow"])
+@pytest.mark.parametrize("failing", ["", *GOALS])
 def test_a_failure_of_any_part_fails_the_run(pytestconfig, tmp_path, failing):
     shutil.copytree(pytestconfig.rootpath / ".ci", tmp_path / ".ci")
     (tmp_path / "scripts").mkdir()
@@ -26,8 +29,9 @@ def test_a_failure_of_any_part_fails_the_run(pytestconfig, tmp_path, failing):
         (tmp_path / name).write_text(text, encoding="utf-8")
         (tmp_path / name).chmod(0o755)
     variables = {**os.environ, "PATH": f"{tmp_path}:{os.environ['PATH']}", "FAILING": failing}
+    variables["GOALS"] = " ".join(GOALS)
     done = subprocess.run([tmp_path / ".ci/run"], env=variables, capture_output=True, text=True, check=False)
-    lines = [f"output of {goal} with CI=true" for goal in ("test-all", "test-workflow", "check")]
+    lines = [f"output of {goal} with CI=true" for goal in GOALS]
     assert done.stdout.splitlines() == lines + [f"failed: make {failing}"] * bool(failing)
     assert done.returncode == bool(failing)
 

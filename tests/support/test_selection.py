@@ -87,6 +87,28 @@ def test_a_file_that_only_seems_to_be_slow_is_an_error(pytester):
     assert pytester.runpytest_inprocess(plugins=[selection]).ret == pytest.ExitCode.USAGE_ERROR
 
 
+FOR_311 = "import pytest\n@pytest.mark.python311\ndef test_old(): pass\ndef test_any(): pass"
+
+
+@pytest.mark.parametrize(("is_311", "passed"), [(True, 2), (False, 1)])
+def test_the_mark_python311_leaves_a_test_to_that_python(pytester, monkeypatch, is_311, passed):
+    monkeypatch.setattr(selection, "IS_PYTHON_311", is_311)
+    pytester.makepyfile(test_some=FOR_311)
+    pytester.runpytest_inprocess(plugins=[selection]).assert_outcomes(passed=passed, deselected=2 - passed)
+
+
+def test_a_run_of_that_mark_imports_only_the_files_that_name_it(pytester, monkeypatch):
+    monkeypatch.setattr(selection, "IS_PYTHON_311", True)
+    pytester.makepyfile(test_some=FOR_311, test_other="assert False")
+    result = pytester.runpytest_inprocess("-m", "python311", plugins=[selection])
+    result.assert_outcomes(passed=1, deselected=1)
+
+
+def test_that_mark_from_another_file_is_an_error(pytester):
+    pytester.makepyfile(old=FOR_311, test_some="from old import test_old")
+    assert pytester.runpytest_inprocess(plugins=[selection]).ret == pytest.ExitCode.USAGE_ERROR
+
+
 def test_each_test_runs_either_with_the_workflow_s_tests_or_without_them(pytester):
     tests = "import pytest\ndef test_quick(): pass\n@pytest.mark.slow\ndef test_slow(): pass"
     pytester.makepyfile(**{"tests/master/test_inside": tests, "tests/mastery/test_outside": tests})

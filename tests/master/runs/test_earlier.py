@@ -14,7 +14,7 @@ pytestmark = pytest.mark.moderate
 EARLIER = Path(__file__).parent / "earlier"
 
 
-@pytest.mark.only_if(sys.version_info[:2] == (3, 11), reason="compiled code differs between versions")
+@pytest.mark.python311(reason="the stored functions are compiled for it")
 def test_tasks_that_an_earlier_version_has_finished_are_not_run_again(tmp_path: Path) -> None:
     run, journal = tmp_path / "run", tmp_path / "journal"
     run.mkdir()

@@ -1,6 +1,5 @@
 """Packages for the tasks, in runtimes for other systems."""
 
-import sys
 from pathlib import Path
 
 import pymw_platforms
@@ -30,7 +29,7 @@ def build(name: str, folder: Path) -> Runtime:
     return interpreters.build(platform, "auto", None, [NUMPY], folder, lambda step: None)
 
 
-@pytest.mark.only_if(sys.version_info < (3, 13), reason="this numpy has no wheels for it")
+@pytest.mark.python311(reason="this numpy has no wheels for the latest versions")
 def test_numpy_works_under_32_bit_windows(wine: Wine) -> None:
     runtime = build("windows_intelx86", wine.c / "runtime")
     assert (runtime.folder / "MSVCP140.dll").is_file(), "numpy is linked to it, and Windows may lack it"

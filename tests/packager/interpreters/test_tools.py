@@ -110,7 +110,7 @@ assert all(map(tools.is_for_spare_python, tools.FOR_EACH_PYTHON))
 
 
 @pytest.mark.slow
-@pytest.mark.only_if(library.RUNNING != tools.SPARE_PYTHON, reason="the wheels must be for another Python")
+@pytest.mark.python311(reason="the wheels must be for another Python")
 @only_soaking("installs all tools again")
 def test_tools_work_in_a_python_that_they_have_no_wheels_for(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch

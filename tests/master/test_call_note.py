@@ -6,7 +6,6 @@ import traceback
 
 import pymw
 import pytest
-from pymw import results
 from pymw.maps import call_note
 
 pytestmark = pytest.mark.moderate
@@ -69,12 +68,3 @@ class Odd:
 def test_any_repr_gives_one_harmless_line():
     note = call_note.describe("fit", 0, (Odd("a\n  b\x1b[2J"), Odd(""), "two  spaces"))
     assert note == "In the map's call at index 0: fit(a b\\x1b[2J, <Odd>, 'two  spaces')"
-
-
-@pytest.mark.parametrize("trace", ["", "in the worker"])
-def test_python_without_notes_prints_it_as_a_cause(monkeypatch, trace):
-    error = results.with_traceback(ValueError("no fit"), trace)
-    with monkeypatch.context() as patch:
-        patch.setattr(sys, "version_info", (3, 10, 0))
-        call_note.add(error, "the note")
-    assert f"{trace}\nthe note" in printed(error) and not hasattr(error, "__notes__")

@@ -75,6 +75,8 @@ def reduce_object(obj: Any) -> Any:
         return functools.cached_property, (obj.func,), state
     if kind is functools.singledispatchmethod:  # since Python 3.13, it stores classes as weak references
         return functools.singledispatchmethod, (obj.func,), {"dispatcher": obj.dispatcher}
+    if issubclass(kind, functools.partialmethod) and sys.version_info >= (3, 14):
+        return object.__new__, (kind,), vars(obj).copy()  # pickle would call its `__new__` without a function
     if kind is MemberDescriptorType and is_by_value(obj.__objclass__.__module__):
         return bool, ()  # a slot with a private name; sent_helpers.finish_slots removes this placeholder
     if isinstance(obj, BaseException) and (reduction := _reduce_exception(obj)):

@@ -5,6 +5,7 @@ from __future__ import annotations
 import concurrent.futures
 import logging
 import os
+import shutil
 import subprocess
 import sys
 import threading
@@ -22,6 +23,7 @@ from pymw.interfaces import executor as executor_module
 from pymw.interfaces.base import Interface
 from pymw.interfaces.executor import ExecutorInterface
 from pymw.interfaces.pool import here
+from pymw_worker.files.file_functions import Replacements
 
 from tests.master.interfaces.conformance import Conformance, Shared
 from tests.master.interfaces.tasks import SOON, die, same
@@ -322,3 +324,20 @@ def test_an_executor_that_returns_jobs_instead_of_futures_is_refused() -> None:
 
     with pytest.raises(errors.InterfaceError, match=r"AutoExecutor is not a concurrent\.futures\.Executor"):
         pymw.Master(AutoExecutor())
+
+
+def test_the_end_of_a_task_does_not_disturb_a_thread_that_removes_a_tree(tmp_path: Path) -> None:
+    replacements = Replacements()
+    replacements.install(with_programs=False)
+    for name in "abc":
+        (tmp_path / "tree" / name).mkdir(parents=True)
+    close = os.close
+
+    def end_task(descriptor: int) -> None:
+        replacements.restore()
+        close(descriptor)
+
+    with pytest.MonkeyPatch.context() as patch, ThreadPoolExecutor(1) as thread:
+        patch.setattr(os, "close", end_task)
+        thread.submit(shutil.rmtree, tmp_path / "tree").result()
+    assert not (tmp_path / "tree").exists()

@@ -21,6 +21,8 @@ _OLD_AND_NEW_TEXT = [set(letters) for letters in ("r+", "a+")]
 _OF_OS = _LISTING + ("stat", "chdir", "system")
 _OF_OS += tuple("open lstat access mkdir rmdir remove unlink rename replace chmod utime".split())
 _OF_OS += ("listxattr", "getxattr", "setxattr")  # for shutil.copy2
+# In newer Pythons, shutil.rmtree notes these as its next steps, and fails if they change meanwhile.
+_KNOWN_TO_RMTREE = sys.version_info >= (3, 12) and ("lstat", "rmdir") or ()
 # Where these functions are looked up: some modules and classes keep their own references.
 _HOLDERS = (
     ("builtins", "", ("open",)),
@@ -87,9 +89,11 @@ class Replacements(object):
         setattr(holder, name, ours)
 
     def restore(self):
-        """Put the originals back, except where the task has replaced ours."""
+        """Put the originals back, except where the task has replaced ours, or a thread may rely on them."""
+        threading = sys.modules.get("threading")
+        kept = _KNOWN_TO_RMTREE if threading and len(threading.enumerate()) > 1 else ()
         for holder, name, before, ours in self._replaced:
-            if getattr(holder, name) == ours:
+            if getattr(holder, name) == ours and not (holder is os and name in kept):
                 setattr(holder, name, before)
         self._replaced = []
 

@@ -25,10 +25,11 @@ def plan(
     packages: Sequence[str] = (),
     file: Path | None = None,
     command: str = "pymw_setup --upgrade",
+    minor: str = HERE,
 ) -> Plan:
     """Return the plan of a new program."""
-    request = Request(HERE, frozenset(imports), frozenset(optional), tuple(packages), file and str(file))
-    return Planner(HERE, lambda: command, WarnOnce()).plan(request, targets)
+    request = Request(minor, frozenset(imports), frozenset(optional), tuple(packages), file and str(file))
+    return Planner(minor, lambda: command, WarnOnce()).plan(request, targets)
 
 
 def files_for(made: Plan, target: Target) -> dict[str, bytes]:

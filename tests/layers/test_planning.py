@@ -381,17 +381,29 @@ def test_a_module_that_was_copied_into_site_packages_travels_if_it_is_named(site
 # Complete, or not sent.
 
 
-def test_a_package_without_a_wheel_for_32_bit_linux_leads_to_debians(index, site, caplog):
+@pytest.mark.parametrize(
+    ("minor", "debians", "again"),
+    [
+        ("3.11", "3.11", "again."),
+        ("3.14", "3.13", "with Python 3.13."),
+        ("3.15", "3.13", "with Python 3.13."),
+    ],
+)
+def test_a_package_without_a_wheel_for_32_bit_linux_leads_to_debians(
+    index, site, caplog, minor, debians, again
+):
     install(site, index.add("fitter", "2.0", tag=FOR_LINUX))
-    narrow = replace(LINUX, platform="i686-pc-linux-gnu", packages={"earlier": "1.0"})
+    wide, mac = (replace(target, python=f"{minor}.1") for target in (LINUX, MAC))
+    narrow = replace(wide, platform="i686-pc-linux-gnu", python=f"{debians}.1", packages={"earlier": "1.0"})
     of_project = f"pymw-package --platform {narrow.platform} --platform {WINDOWS.platform} --output apps"
     with pytest.raises(IncompleteError) as refusal:
-        plan(narrow, command=of_project)
+        plan(narrow, command=of_project, minor=minor)
     packages = "--package earlier fitter`"
-    assert f"{narrow.platform} --output apps --python-version {HERE} {packages}" in str(refusal.value)
-    plan(narrow, LINUX, MAC)
+    assert f"{narrow.platform} --output apps --python-version {debians} {packages}" in str(refusal.value)
+    assert again in str(refusal.value)
+    plan(narrow, wide, mac, minor=minor)
     assert [f"--allow-different-versions {packages}" in each for each in caplog.messages] == [True, False]
-    plan(replace(narrow, packages={"fitter": "1.0"}))
+    plan(replace(narrow, packages={"fitter": "1.0"}), minor=debians)
     assert "1.0" in caplog.messages[-1]
 
 

@@ -47,6 +47,8 @@ class Remedy:
 
     def from_debian(self, wanted: Wanted, target: Target, lacking: Collection[str]) -> str:
         """Return what `sentence` does, for packages that have no wheels for a 32-bit Linux."""
+        from pymw_packager.interpreters import offer  # noqa: PLC0415  slow to import
+
         installed = wanted.installed
         are_releases = all(name in installed and not installed[name].address for name in lacking)
         if not (_takes_debians(target) and are_releases):
@@ -54,19 +56,21 @@ class Remedy:
         if target.minor == self.minor and all(name in target.packages for name in lacking):
             built_in = " and ".join(f"{name} {target.packages[name]}" for name in sorted(lacking))
             return f". Its app version has {built_in}: allow that version"
-        obstacle, can_pass = self._obstacle(target)
-        if not can_pass:
-            return obstacle
+        # Debian's packages are for Debian's Python, so an interpreter of the user's own would not help.
+        offered = offer.minors(target.platform)
+        minor = self.minor if self.minor in offered else offered[-1]
+        with_python = "" if minor == self.minor else f" with Python {minor}"
         # Other programs need the present packages. Pure ones can travel, and Debian may name them otherwise.
         present = [name for name in target.packages if _may_be_compiled(wanted, name)]
         command, is_for_one = self._command_for(target)
-        words = ["--python-version", self.minor]
+        words = ["--python-version", minor]
         if not is_for_one:  # it builds the other platforms too, from newer wheels
             words.append("--allow-different-versions")
         words += ["--package", *sorted({*lacking, *present})]  # with a version, Debian's would not do
         return (
             f". To use Debian's {' and '.join(sorted(lacking))} there, which may be older, run "
             f"`{command} {shlex.join(words)}` on the project's server, and then start this program again"
+            f"{with_python}"
         )
 
     def _command_for(self, target: Target) -> tuple[str, bool]:

@@ -15,6 +15,7 @@ from pymw_packager.interpreters import requirements
 from pymw_packager.layers import archives, store, workshop
 from pymw_packager.progress import Progress
 
+from tests.layers.index import BALLAST
 from tests.layers.planning import LINUX, packages_for, plan
 from tests.support.waiting import wait_for
 
@@ -38,8 +39,9 @@ def test_no_wheel_stays_open_since_windows_could_not_remove_its_folder(index, qu
     assert [file.path for file in psutil.Process().open_files() if file.path.endswith(".whl")] == []
 
 
-def test_a_full_temporary_folder_postpones_what_pip_must_fetch(index, site, small_disk, monkeypatch):
-    index.add("fitter")
+def test_a_full_temporary_folder_postpones_what_pip_must_fetch(index, site, server, small_disk, monkeypatch):
+    index.add("fitter", files=BALLAST)
+    monkeypatch.setenv("PIP_INDEX_URL", f"{server.url}/index")  # pip reads a local wheel where it lies
     monkeypatch.setenv("TMPDIR", str(small_disk))
     monkeypatch.setattr(tempfile, "tempdir", str(small_disk))
     filler = small_disk / "filler"

@@ -13,7 +13,17 @@ from pymw_packager.interpreters import archive
 from pymw_platforms import load
 
 from tests.launcher.application import Application
-from tests.launcher.embedded import FILES, age, flip, is_whole, leftovers, prefer_payload, rot, started_from
+from tests.launcher.embedded import (
+    FILES,
+    VERSION,
+    age,
+    flip,
+    is_whole,
+    leftovers,
+    prefer_payload,
+    rot,
+    started_from,
+)
 from tests.launcher.embedded_job import EmbeddedJob
 
 pytestmark = pytest.mark.slow
@@ -69,7 +79,7 @@ def test_a_flipped_bit_is_noticed_by_the_next_full_read_and_repaired(embedded: A
 
 def test_a_damaged_payload_is_reported_in_one_sentence(embedded: Application) -> None:
     flip(next(embedded.project.glob("*.zst")), random.Random(1))
-    done = embedded.run()
+    done = embedded.run("--python", VERSION)  # so that no Python of this machine can stand in
     assert (done.returncode, embedded.started()) == (206, None)
     assert "it is damaged" in done.stderr
 

@@ -9,6 +9,7 @@ Descriptions are JSON in the run's settings. They count for no key, and runs of 
 from __future__ import annotations
 
 import bisect
+import functools
 import inspect
 import json
 import sqlite3
@@ -29,6 +30,7 @@ from pymw.runs import small_values, store
 
 _OF_FUNCTION = "description of function "
 _OF_JOBLIB = "parameters from "
+_PLACEHOLDER = getattr(functools, "Placeholder", object())  # since Python 3.14, a partial may leave gaps
 _BY_POSITION = (inspect.Parameter.POSITIONAL_ONLY, inspect.Parameter.POSITIONAL_OR_KEYWORD)
 
 
@@ -62,14 +64,16 @@ def row_of(number: int, bundle: CodeBundle, called: Any) -> store.Row:
 def _describe(bundle: CodeBundle, called: Any) -> Description:
     function, args, keywords = traits.without_wrappers(called)
     parameters = _parameters(function)
-    bound = named(parameters, args) | keywords
+    by_position = named(parameters, args)
+    gaps = tuple(name for name, value in by_position.items() if value is _PLACEHOLDER)
+    bound = {name: value for name, value in by_position.items() if name not in gaps} | keywords
     small = small_values.of(bound)
     variables = small_values.of(_enclosed(function) | _variables(bundle))
     secrets = small_values.secrets_among({f"{name}=": each for name, each in small.items()} | variables)
     return Description(
         name_of(function),
         bundle.makes_calls,
-        parameters[len(args) :],
+        gaps + parameters[len(args) :],
         {
             name: small.get(name, f"<{type(value).__name__}>")
             for name, value in bound.items()

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import csv
+import functools
 import json
 import pickle
 import random
@@ -70,6 +71,13 @@ def test_a_call_has_its_parameters_and_a_column_for_each_key(master: MakeMaster,
     frame = pymw.load_run(run).to_pandas(flat=True)
     assert list(frame) == list(rows[0])
     assert (list(frame["value.error"]), list(frame["loss"])) == (["=1+1"] * 2, [-0.25, -4.0])
+
+
+@pytest.mark.only_if(hasattr(functools, "Placeholder"), reason="it came with Python 3.14")
+def test_an_argument_fills_the_gap_of_a_partial(master: MakeMaster, run: Path) -> None:
+    with master() as each:
+        each.submit(partial(fit, functools.Placeholder, 0.5), 1).result()
+    assert columns(exported(run), "size", "rate") == ["1 0.5"]
 
 
 def test_an_enclosed_variable_tells_rows_apart(master: MakeMaster, run: Path) -> None:

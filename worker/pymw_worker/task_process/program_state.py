@@ -447,7 +447,8 @@ class _Imported(object):
             now = dict(vars(owner) if isinstance(owner, type) else owner)
             for name in set(now) | set(after_import):
                 value = after_import.get(name, Deleted)
-                if value is Deleted and (name[:2] == "__" or type(now[name]) is types.ModuleType):
+                is_special = name[:2] == "__" and name != "__annotations_cache__"
+                if value is Deleted and (is_special or type(now[name]) is types.ModuleType):
                     continue  # Python has added it, as it adds a submodule to its package
                 if now.get(name, Deleted) is not value:
                     _assign(owner, name, value)
@@ -471,8 +472,8 @@ def _fields_of(definition):
     else:
         names = ["__name__", "__doc__", "__defaults__", "__kwdefaults__"]
         members = []
-        if sys.version_info < (3, 14):  # later, reading them runs the program's code
-            names.append("__annotations__")
+        # Since Python 3.14, reading annotations runs that function, and assigning it drops their values.
+        names.append("__annotate__" if getattr(definition, "__annotate__", None) else "__annotations__")
     fields = [(definition, name, getattr(definition, name)) for name in names if hasattr(definition, name)]
     return fields + [(member, "_value_", member._value_) for member in members]
 

@@ -31,8 +31,8 @@ def of(definition: Any) -> dict[str, Any]:
     fields = {name: getattr(definition, name) for name in names}
     if fields.get("__kwdefaults__"):
         fields["__kwdefaults__"] = fields["__kwdefaults__"].copy()
-    if not own_annotations.ARE_LAZY:  # reading lazy ones would run the program's code
-        fields["__annotations__"] = own_annotations.of(definition).copy()
+    kept = own_annotations.kept_by(definition)  # evaluating them would run the program's code
+    fields["__annotations__"] = own_annotations.Unevaluated(definition) if kept is None else kept.copy()
     return fields
 
 
@@ -43,6 +43,10 @@ def changed_since(earlier: dict[str, Any], definition: Any) -> dict[str, Any]:
 
 
 def _is_same(name: str, now: Any, earlier: Any) -> bool:
+    if type(now) is own_annotations.Unevaluated:
+        return True
+    if type(earlier) is own_annotations.Unevaluated:
+        return earlier.result_in(now)
     if type(now) is not dict or type(earlier) is not dict:
         return now is earlier
     if list(now) != list(earlier):

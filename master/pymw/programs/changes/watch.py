@@ -38,6 +38,7 @@ class Watch:
 
     def __init__(self) -> None:
         self._bindings = Bindings()
+        self._definitions: list[Any] = []  # the functions and classes
         self._mutable_values: dict[Variable, Any] = {}
         self._stand_ins: dict[int, Replacement] = {}
         self._contents: MutableValues | None = None
@@ -53,12 +54,12 @@ class Watch:
 
     def function(self, function: FunctionType) -> None:
         """Watch which code, name, defaults, annotations, attributes and closure a function has."""
-        self._annotations(function)
+        self._definitions.append(function)
         self._bindings.add_function(function)
 
     def cls(self, cls: type) -> None:
         """Watch which name, bases, annotations and attributes a class has, and an enumeration's values."""
-        self._annotations(cls)
+        self._definitions.append(cls)
         self._bindings.add_class(cls)
         if definition_fields.mutable_member_values(cls):
             self.result(partial(definition_fields.digest_of_members, cls))
@@ -81,6 +82,10 @@ class Watch:
 
     def start(self) -> None:
         """Note how everything is now."""
+        # Only now, because the search evaluates some. A later evaluation changes the definition itself.
+        for kept in map(own_annotations.kept_by, self._definitions):
+            if kept is not None:
+                self.namespace(kept)
         self._bindings.start()
         if self._mutable_values:
             self._contents = MutableValues(list(self._mutable_values.values()), self._stand_ins)
@@ -98,10 +103,6 @@ class Watch:
             contents.are_unchanged()
             seconds[variable] = time.thread_time() - started
         return seconds
-
-    def _annotations(self, definition: Any) -> None:
-        if not own_annotations.ARE_LAZY:  # there, `of` returns a copy
-            self.namespace(own_annotations.of(definition))
 
     def _has_same_results(self) -> bool:
         return not self._results or all(function() == result for function, result in self._results)

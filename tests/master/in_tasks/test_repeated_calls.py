@@ -21,6 +21,7 @@ from tests.support.soak import more, only_soaking, rounds
 
 HERE = Path(__file__).parent
 on_linux = pytest.mark.only_if(sys.platform == "linux", reason="the programs call functions of its C library")
+unannounced_ctypes = pytest.mark.python311(reason="Python 3.14 announces each call through ctypes")
 
 
 def python(folder, *words):
@@ -253,6 +254,7 @@ def buffer_stdout():
 
 @pytest.mark.slow
 @on_linux
+@unannounced_ctypes
 def test_a_write_that_waits_in_the_c_library_s_buffer_counts_as_made(tmp_path):
     text = SLOW + BUFFERING + FINAL.replace("sys.libc.usleep", "buffer_stdout()").replace("DOUBTS", "'raise'")
     message, _, _ = calls_of(tmp_path, text.replace("WORK", "sys.libc.printf(b' ')"))  # JSON allows it
@@ -261,6 +263,7 @@ def test_a_write_that_waits_in_the_c_library_s_buffer_counts_as_made(tmp_path):
 
 @pytest.mark.slow
 @on_linux
+@unannounced_ctypes
 @pytest.mark.parametrize("work", ["sys.libc.write(2, b'once', 4)", "sys.libc.usleep(2500000)"])
 def test_a_call_that_can_be_neither_confirmed_nor_repeated_raises(tmp_path, work):
     text = SLOW + FINAL.replace("WORK", work)

@@ -22,7 +22,7 @@ _VALUES_WORD = 5  # of a dictionary; it is not 0 if that shares its keys, and ha
 # Until then, each change of a dictionary gives its head a new number (PEP 509), and an instance leaves its
 # attributes to its dictionary.
 _HAS_VERSIONS = sys.version_info < (3, 13)
-_NEWEST_KNOWN = (3, 14)
+_NEWEST_KNOWN = (3, 15)
 
 _memories = []  # has the _Memory, or None, once it is needed
 

@@ -242,8 +242,14 @@ def _assigned_in(node: Loop) -> frozenset[str]:
 @functools.lru_cache(maxsize=4096)
 def _as_loop(node: Comprehension) -> ast.stmt:
     """Return `for x in xs: if test(x): yield f(x)` for `[f(x) for x in xs if test(x)]`."""
-    element = ast.Tuple([node.key, node.value], ast.Load()) if isinstance(node, ast.DictComp) else node.elt
+    if isinstance(node, ast.DictComp):  # `{**x for x in xs}` of Python 3.15 has only a key
+        element: ast.expr = ast.Tuple(list(filter(None, [node.key, node.value])), ast.Load())
+    else:
+        element = node.elt
     statement: ast.stmt = ast.Expr(ast.Yield(element))
+    if isinstance(element, ast.Starred):  # `[*x for x in xs]` of Python 3.15 has one more loop
+        yield_each = ast.Expr(ast.Yield(ast.Name("*", ast.Load())))
+        statement = ast.For(ast.Name("*", ast.Store()), element.value, [yield_each], [], None)
     for generator in reversed(node.generators):
         for test in reversed(generator.ifs):
             statement = ast.If(test, [statement], [])

@@ -55,7 +55,7 @@ _MAKE_NUMBERS: dict[str, Callable[..., object]] = {"int": int, "float": float, "
 _AMONG_NUMBERS: dict[str, Callable[..., object]] = {"min": min, "max": max, "divmod": divmod}
 _MATCHING: dict[tuple[str, str], Callable[..., object]] = {
     ("fnmatch", "fnmatch"): fnmatch.fnmatch,
-    ("re", "match"): re.match,
+    ("re", re.match.__name__): re.match,  # "prefixmatch" since Python 3.15
     ("re", "search"): re.search,
 }
 _COMPARISONS: dict[type[ast.AST], Callable[..., object]] = {

@@ -123,6 +123,8 @@ def _reduce_dataclass(cls: type, reduction: Any) -> Any:
     """Let the worker create a plain class, and apply its own `dataclass` to it."""
     all_attributes = cloudpickle_layout.class_attributes(reduction)
     attributes = {name: value for name, value in all_attributes.items() if not is_generated(value)}
+    if type(attributes.get("__doc__")).__module__ == "dataclasses":  # Python 3.15 writes it on demand
+        del attributes["__doc__"]
     annotations = own_annotations.of(cls)
     all_fields = attributes.pop("__dataclass_fields__")
     own_fields = {name: field for name, field in all_fields.items() if name in annotations}  # not inherited

@@ -122,7 +122,10 @@ def reduce_type_parameter(obj: Any) -> Any:
     if kind.__name__ != "TypeAliasType":
         return None
     if obj.__type_params__:
-        return functools.partial(kind, type_params=obj.__type_params__), (obj.__name__, obj.__value__)
+        make = functools.partial(kind, type_params=obj.__type_params__)
+        # Since Python 3.15, its module can be assigned, and texts such as `repr(Pair[int])` show it.
+        state = [(None, {"__module__": obj.__module__})] if sys.version_info >= (3, 15) else []
+        return make, (obj.__name__, obj.__value__), *state
     values: list[Any] = []  # filled afterwards, because the alias may be a part of its own value
     arguments = obj.__module__, obj.__name__, values
     return with_state_setter(
@@ -146,11 +149,20 @@ def reduce_generated(definition: Any) -> Any:
         return with_state_setter(make, (default,), registry, sent_helpers.register)
     if typing.is_typeddict(definition):
         typed_dict: Any = typing.TypedDict
-        make = functools.partial(typed_dict, total=definition.__total__)
+        make = functools.partial(typed_dict, total=definition.__total__, **_of_other_keys(definition))
         arguments = definition.__name__, dict(definition.__annotations__)
         attributes = {name: getattr(definition, name) for name in ("__module__", "__qualname__", "__doc__")}
         return make, arguments, (None, attributes)  # pickle assigns the second of a pair by setattr
     return None
+
+
+def _of_other_keys(typed_dict: Any) -> dict[str, Any]:
+    """Return the keywords with which a TypedDict of Python 3.15 has forbidden or allowed further keys."""
+    if getattr(typed_dict, "__closed__", None) is not None:
+        return {"closed": typed_dict.__closed__}
+    unset = getattr(typing, "NoExtraItems", None)
+    extra_items = getattr(typed_dict, "__extra_items__", unset)
+    return {} if extra_items is unset else {"extra_items": extra_items}
 
 
 def complete_class(cls: type, reduction: Any) -> Any:
@@ -195,7 +207,8 @@ def _slots(cls: type) -> tuple[str, ...]:
 
     cloudpickle creates the class again without slots, and an instance of that could not come back.
     """
-    if any(_PICKLING_METHODS & set(vars(base)) for base in cls.__mro__ if base is not object):
+    # Since Python 3.15, a subclass of tuple may have slots.
+    if any(_PICKLING_METHODS & set(vars(base)) for base in cls.__mro__ if base not in (object, tuple)):
         return ()
     names = []
     for base in cls.__mro__:

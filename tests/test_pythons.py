@@ -128,4 +128,6 @@ def test_lazy_imports_and_the_values_of_python_3_15(tmp_path: Path) -> None:
         for interface in ("multicore", "generic"):
             command = [python, *options, "newest_python.py", interface]
             done = subprocess.run(command, cwd=tmp_path, capture_output=True, check=False)
-            assert (done.returncode, done.stderr) == (0, b"")
+            assert done.returncode == 0, done.stderr
+            warned = [line.partition(b" and is not sent")[0] for line in done.stderr.splitlines()]
+            assert warned == ([b"pymw: vault.TOKENS looks like a secret"] if interface == "generic" else [])

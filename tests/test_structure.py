@@ -77,7 +77,7 @@ boinc outputs task_api
 posix windows
 formats pickling
 system
-archive_imports errors names old_paths permissions text
+archive_imports dictionaries errors names old_paths permissions text
 """
 LAYERS = {"pymw": MASTER_LAYERS, "pymw_server": SERVER_LAYERS, "pymw_worker": WORKER_LAYERS}
 # What other Pythons' standard libraries have. Copies of cloudpickle travel with the worker.

@@ -20,6 +20,7 @@ from types import CodeType
 from typing import Any
 
 from pymw_packager import process_environment
+from pymw_worker.dictionaries import DICTS
 
 from pymw.programs.what_stays import WhatStays
 from pymw.system import current_folder, doubts
@@ -149,7 +150,7 @@ def secrets_in(name: str, value: Any, objects: Iterable[Any]) -> Iterator[str | 
     """Yield the strings that look like secrets, in a variable's value and in the objects inside it."""
     labelled = [(name, value)]
     for obj in objects:
-        if type(obj) is dict:  # which may be the attributes of an instance
+        if type(obj) in DICTS:  # which may be the attributes of an instance
             labelled += _labelled_strings(obj)
         elif type(obj) is str and "@" in obj and _URL_WITH_PASSWORD.search(obj):
             yield obj
@@ -170,7 +171,7 @@ def _labelled_strings(mapping: dict[Any, Any]) -> list[tuple[str, Any]]:
 
 
 def _strings_in(content: Any) -> list[str | bytes]:
-    if type(content) is dict:
+    if type(content) in DICTS:
         elements = list(content.values())
     elif type(content) in (list, tuple):
         elements = content

@@ -10,9 +10,10 @@ from collections.abc import Collection, Iterable, Iterator
 from types import SimpleNamespace
 from typing import Any, NamedTuple
 
+from pymw_worker.dictionaries import FROZENDICT
+
 from pymw.results import close_numbers
 from pymw.results.close_numbers import Match
-from pymw.results.untrusted.nesting import FROZENDICT
 from pymw.results.untrusted.numpy_values import numpy
 from pymw.results.untrusted.stand_ins import NamedThing, StandIn
 from pymw.tasks.agreement import Close

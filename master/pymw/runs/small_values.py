@@ -17,6 +17,7 @@ from types import BuiltinFunctionType, FunctionType, SimpleNamespace
 from typing import Any
 
 from pymw_packager.private_files import secret_rules
+from pymw_worker.dictionaries import DICTS
 
 from pymw.programs import notices
 
@@ -44,7 +45,7 @@ class _Converter:
             raise _NotSmall
         if value is None or kind in (bool, int, float, str):
             return value
-        if kind in (list, tuple, set, frozenset, dict):
+        if kind in (list, tuple, set, frozenset, *DICTS):
             return self._container(value)
         if kind.__module__ == "numpy" and hasattr(kind, "tolist") and value.size <= _MOST_PARTS:
             return str(value) if value.dtype.kind in "mM" else self.json(value.tolist())
@@ -66,7 +67,7 @@ class _Converter:
     def _container(self, value: Any) -> Any:
         if len(value) > self._left:
             raise _NotSmall
-        if type(value) is dict:
+        if type(value) in DICTS:
             return {str(self.json(key)): self.json(each) for key, each in value.copy().items()}
         items = [self.json(each) for each in tuple(value)]
         return items if type(value) in (list, tuple) else sorted(items, key=repr)

@@ -5,6 +5,7 @@ A result has those that can be pickled, and from a stranger only those that are 
 
 import types
 
+from pymw_worker import dictionaries
 from pymw_worker.pickling import added_attributes, state_comparison
 
 _ATOMS = frozenset(state_comparison.ATOMS)
@@ -96,8 +97,8 @@ def _may_be_cache(kind, name):
 def _parts(obj):
     """Return what an object holds, unless it may restore that itself, as a model of statsmodels does."""
     kind = type(obj)
-    if issubclass(kind, dict):
-        return dict.values(obj)
+    if issubclass(kind, dictionaries.DICTS):
+        return dictionaries.values_of(obj)
     if issubclass(kind, _COLLECTIONS):
         return obj
     is_record = kind is getattr(types, "SimpleNamespace", None) or hasattr(kind, "__dataclass_fields__")

@@ -5,6 +5,7 @@ import os
 import sys
 import types
 
+from pymw_worker import dictionaries
 from pymw_worker.reads import program_outputs
 from pymw_worker.task_api import repeated_imports, watched_functions
 
@@ -93,7 +94,7 @@ class _Search(object):
         self.look_at_all(_parts_of(value, kind), _MISSES_IN_MAPPING, depth + 1)
         found = self.paths[earlier:]
         # The settings of a whole program also name its outputs. A path that is passed alone is for the call.
-        if found and (issubclass(kind, dict) or _has_settings(kind)):
+        if found and (issubclass(kind, dictionaries.DICTS) or _has_settings(kind)):
             self.paths[earlier:] = [path for path in found if not program_outputs.has(path, self._program)]
 
     def _try(self, path):
@@ -105,8 +106,8 @@ class _Search(object):
 
 
 def _parts_of(value, kind):
-    if issubclass(kind, dict):
-        return dict.values(value)
+    if issubclass(kind, dictionaries.DICTS):
+        return dictionaries.values_of(value)
     if issubclass(kind, functools.partial):
         defaults = _defaults_of(value.func) if type(value.func) is types.FunctionType else ()
         return (value.func,) + value.args + tuple(value.keywords.values()) + defaults

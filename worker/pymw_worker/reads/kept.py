@@ -16,6 +16,7 @@ import itertools
 import sys
 import types
 
+from pymw_worker import dictionaries
 from pymw_worker.formats import input_list
 from pymw_worker.reads import sites
 from pymw_worker.task_api import repeated_imports
@@ -23,7 +24,7 @@ from pymw_worker.task_api import repeated_imports
 _DEEPEST = 4
 _FEW = 16  # items of a container that are compared one by one
 _ATOMS = frozenset([int, float, bool, complex, type(None), str, type("".encode("ascii"))])
-_CONTAINERS = (dict, list, set, tuple)
+_CONTAINERS = dictionaries.DICTS + (list, set, tuple)
 _CALLED = "(called)"  # in the place of a module: the holder is the called object
 _MOST_HOLDERS = 1000
 
@@ -74,7 +75,7 @@ class Comparison(object):
     def _state_of_container(self, container, kind, depth):
         base = [each for each in _CONTAINERS if issubclass(kind, each)][0]
         size = base.__len__(container)
-        items = dict.values(container) if base is dict else base.__iter__(container)
+        items = base.values(container) if base in dictionaries.DICTS else base.__iter__(container)
         if size <= _FEW:
             return [self._state(item, depth + 1) for item in list(items)]
         # A cache that is full drops its oldest entry for each new one.

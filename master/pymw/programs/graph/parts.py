@@ -8,10 +8,12 @@ from functools import partial
 from types import CellType, FunctionType, MethodType, SimpleNamespace
 from typing import Any
 
+from pymw_worker.dictionaries import DICTS
+
 from pymw.programs.changes.immutable import ATOMS
 from pymw.programs.own_modules.module_origin import is_own
 
-_CONTAINERS = (list, tuple, dict, set, frozenset, deque, SimpleNamespace, partial, MethodType, CellType)
+_CONTAINERS = (list, tuple, *DICTS, set, frozenset, deque, SimpleNamespace, partial, MethodType, CellType)
 
 
 def of(value: Any, with_closures: bool = False) -> list[Any]:

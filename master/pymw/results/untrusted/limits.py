@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-import builtins
 from dataclasses import dataclass
 from typing import Any
+
+from pymw_worker.dictionaries import DICTS
 
 from pymw.errors import UntrustedResult
 
@@ -106,7 +107,7 @@ def too_much(what: str) -> UntrustedResult:
     return UntrustedResult(f"the result has {what}")
 
 
-_SIZED = (list, tuple, dict, set, frozenset, vars(builtins).get("frozendict"))  # the last since Python 3.15
+_SIZED = (list, tuple, *DICTS, set, frozenset)
 
 
 def size_of(value: Any) -> int:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import builtins
 from collections import Counter, OrderedDict, defaultdict, deque
 from collections.abc import Callable, Iterable, Iterator
 from enum import Enum
@@ -11,6 +10,7 @@ from itertools import chain
 from types import MemberDescriptorType, MethodType, SimpleNamespace
 from typing import Any
 
+from pymw_worker.dictionaries import DICTS
 from pymw_worker.pickling import raised, state_comparison
 
 from pymw.results.untrusted.limits import Budget, too_much
@@ -36,12 +36,9 @@ _BY_TYPE: dict[type, Contents] = {
     SimpleNamespace: _in_attributes,
     slice: lambda part: (part.start, part.stop, part.step),
     **dict.fromkeys((list, tuple, set, frozenset, deque), iter),
-    **dict.fromkeys((dict, Counter, defaultdict), _in_dict),
+    **dict.fromkeys((*DICTS, Counter, defaultdict), _in_dict),
     OrderedDict: lambda ordered: chain(_in_dict(ordered), _in_attributes(ordered)),
 }
-# The class of Python 3.15, or nothing.
-FROZENDICT: tuple[Any, ...] = tuple(filter(None, [vars(builtins).get("frozendict")]))
-_BY_TYPE.update(dict.fromkeys(FROZENDICT, _in_dict))
 _BUILT_IN: tuple[Any, ...] = (list, tuple, set, frozenset, dict)
 
 

@@ -18,13 +18,13 @@ from fractions import Fraction
 from functools import lru_cache, partial
 from typing import Any
 
+from pymw_worker.dictionaries import FROZENDICT
 from pymw_worker.pickling import reducers as worker_forms
 
 from pymw.errors import UntrustedResult
 from pymw.results.untrusted.classes import is_special
 from pymw.results.untrusted.hashing import Hashing
 from pymw.results.untrusted.limits import Budget
-from pymw.results.untrusted.nesting import FROZENDICT
 from pymw.results.untrusted.placeholders import Key, Name, refusal
 
 Build = Callable[..., Any]

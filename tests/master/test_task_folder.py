@@ -222,16 +222,18 @@ def test_no_name_from_a_task_raises_an_error(name):
 
 
 PROGRAM = """
-import multiprocessing, sys, pymw, conf
+import multiprocessing, os, sys, pymw, conf
+from concurrent.futures import ProcessPoolExecutor
 
 def read(name):
+    assert not os.path.exists("absent")
     return conf.TEXT + open(name).read()
 
 def task(depth):
     if depth:
         return task(depth - 1)
-    with multiprocessing.get_context("spawn").Pool(1) as pool:
-        return pool.map(read, ["a/x.txt"])
+    with ProcessPoolExecutor(1, multiprocessing.get_context(sys.argv[1])) as pool:
+        return list(pool.map(read, ["a/x.txt"]))
 
 if __name__ == "__main__":
     for interface in ("multicore", "generic"):
@@ -240,10 +242,11 @@ if __name__ == "__main__":
 """
 
 
-def test_modules_and_new_processes_of_a_task_find_the_files_too():
+@pytest.mark.parametrize("method", ["spawn", "forkserver"])
+def test_modules_and_new_processes_of_a_task_find_the_files_too(method):
     Path("conf.py").write_text("TEXT = open('a/x.txt').read()")
     Path("program.py").write_text(PROGRAM)
     done = subprocess.run(
-        [sys.executable, "program.py"], capture_output=True, text=True, check=False, timeout=200
+        [sys.executable, "program.py", method], capture_output=True, text=True, check=False, timeout=200
     )
     assert done.stdout.split() == ["a/x.txta/x.txt"] * 2, done.stderr

@@ -243,10 +243,27 @@ def write_main(folder, loader, *files):
         loader: the module whose load_names(*files, globals()) it calls.
     """
     path = os.path.join(folder, names.MAIN)
-    path_literals = ", ".join([repr(file) for file in files])
-    source = "import %s as loader\nloader.load_names(%s, globals())\n" % (loader, path_literals)
+    source = "import %s as loader\nloader.run_main(%r, %r, globals())\n" % (__name__, loader, files)
     durable.write_in_place(path, source.encode("ascii", "backslashreplace"))
     return path
+
+
+def run_main(loader, files, namespace):
+    """Define the program's names in a new process. The file of `write_main` calls this with its arguments."""
+    if _is_fork_server():
+        # It outlasts the call: its forks would keep that call's names, or load a bundle on top of another.
+        del namespace["__file__"]  # so each of them runs the file itself
+        return
+    __import__(loader)
+    sys.modules[loader].load_names(*(files + (namespace,)))
+
+
+def _is_fork_server():
+    """Return whether this is multiprocessing's fork server: no other process calls `import_main_path`."""
+    frame = sys._getframe()
+    while frame is not None and frame.f_code.co_name != "import_main_path":
+        frame = frame.f_back
+    return frame is not None
 
 
 def call(function, args, kwargs):

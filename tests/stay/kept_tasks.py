@@ -79,8 +79,8 @@ def start_helpers():
     return [subprocess.Popen(sleeper, start_new_session=session).pid for session in (False, True)]
 
 
-def spawn(function):
-    with multiprocessing.get_context("spawn").Pool(1) as pool:
+def spawn(function, method="spawn"):
+    with multiprocessing.get_context(method).Pool(1) as pool:
         return pool.map(function, [3])
 
 

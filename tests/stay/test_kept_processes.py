@@ -175,6 +175,12 @@ def test_a_later_job_can_spawn_processes(master):
     assert master.submit(act, "spawn", abs).result(SOON) == (pid, [3])
 
 
+def test_a_process_with_a_fork_server_serves_later_jobs():
+    with pymw.Master("generic", keep_process=True) as master:
+        first, second = (master.submit(act, "spawn", abs, "forkserver").result(SOON) for _ in range(2))
+    assert first == second
+
+
 def test_each_job_s_output_files_are_whole_and_its_own(tmp_path):
     with pymw.Master("generic", keep_process=True, outputs="*.txt", files_to=tmp_path) as master:
         futures = [master.submit(act, "write_unclosed", word) for word in ("one", "two")]

@@ -19,6 +19,7 @@ from pymw_worker import names
 
 _NEVER_COUNTED = ("__pycache__", names.MAIN)
 _OF_WORKER = "pymw_"  # begins the names of its files in the slot
+_OF_MULTIPROCESSING = names.SCRATCH + "/pymp-"  # has a random name, and the socket of the fork server
 _FOR_LIBRARIES = (".cache", ".config", ".local", ".local/share")  # in the home folder
 _CACHE_OF_PROGRAM = "joblib"  # has the values of the program's own functions
 
@@ -111,7 +112,7 @@ class Watch(object):
             return True
         if "/" not in name:  # a task reaches these by ".."
             return not name.startswith((_OF_WORKER, self._checkpoint))
-        return name.rpartition("/")[2] not in _NEVER_COUNTED
+        return name.rpartition("/")[2] not in _NEVER_COUNTED and not name.startswith(_OF_MULTIPROCESSING)
 
     def _is_of_library(self, name):
         """Return whether a path is in a folder of the task's home that has the name of a loaded library."""

@@ -16,9 +16,15 @@ def _image(made: Any, state: Any) -> None:
         or mode not in Image.MODES
     ):
         raise TypeError("not an image")
-    if type(palette) not in (list, type(None)):
+    if not _is_palette(palette):
         raise TypeError("not a palette")
     made.__setstate__(state)  # refuses too few pixels
+
+
+def _is_palette(palette: Any) -> bool:
+    if type(palette) is tuple:  # since Pillow 13.1: the colours with their raw mode
+        return tuple(map(type, palette)) == (str, bytes)
+    return palette is None or type(palette) is list
 
 
 def _cost(state: Any) -> int:

@@ -15,10 +15,11 @@ PROGRAMS = {
     "tqdm's bar moves": """
 import io, pymw
 from tqdm.contrib.concurrent import process_map
-bar = io.StringIO()
-with pymw.replace_pools():
-    assert process_map(abs, [-1, -2], max_workers=2, file=bar) == [1, 2]
-assert "2/2" in bar.getvalue()
+if __name__ == "__main__":  # tqdm passes a lock, so multiprocessing starts the processes
+    bar = io.StringIO()
+    with pymw.replace_pools():
+        assert process_map(abs, [-1, -2], max_workers=2, file=bar) == [1, 2]
+    assert "2/2" in bar.getvalue()
 """,
     "a formula says what was left out": """
 import pandas, pytest, statsmodels.formula.api as formulas

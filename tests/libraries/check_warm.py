@@ -46,6 +46,8 @@ IMPORTS = "import " + ", ".join(modules for modules, _, _ in USES.values())
 # Python's own modules and numpy.f2py read the first ones for paths and dates. scikit-learn only gives
 # defaults to the last.
 WITHOUT_EFFECT = ("HOME", "PYTHONDOCS", "PYTHONUSERBASE", "_PYTHON_", "SOURCE_DATE_EPOCH", "PYMW_", "KMP_")
+# By mistake, scipy 1.18 looks for its own folder odr in the current one. `import scipy.odr` works either way.
+FILES_WITHOUT_EFFECT = {"odr"}
 # Generators that forks share, but never draw from. joblib's for names of semaphores is replaced in a fork.
 # The other two are default arguments of scikit-learn's private TreeGrower and Splitter.
 UNUSED_GENERATORS = 3
@@ -120,7 +122,7 @@ def main():
     known = warm_process._READ_AT_IMPORT + WITHOUT_EFFECT
     unwatched = [name for name in new["variables"] if not name.startswith(known)]
     assert not unwatched, unwatched
-    assert not new["files"], new["files"]
+    assert {Path(path).name for path in new["files"]} <= FILES_WITHOUT_EFFECT, new["files"]
 
 
 if __name__ == "__main__":

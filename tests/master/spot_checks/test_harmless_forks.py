@@ -148,14 +148,22 @@ def test_closing_gives_up_a_fork_that_takes_far_longer_than_its_task(run, option
 
 
 def test_a_thread_finds_no_lock_that_it_has_closed(run):
+    """Except while a worker starts: newer Pythons let threads run during any start of a subprocess."""
     output = run("""
-        import fcntl, threading
-        refusals, is_over = [], threading.Event()
+        import fcntl, subprocess, threading
+        refusals, begun, ended, is_over = [], [], [], threading.Event()
+        def counted(self, *args, start=subprocess.Popen._execute_child):
+            begun.append(1)
+            try: start(self, *args)
+            finally: ended.append(1)
+        subprocess.Popen._execute_child = counted
         def lock_again_and_again():
+            ended_before = 0  # when the file was last locked
             while not is_over.is_set():
+                ended_now = len(ended)
                 with open("locked", "w") as file:
-                    try: fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
-                    except OSError as error: refusals.append(error)
+                    try: fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB); ended_before = ended_now
+                    except OSError as error: len(begun) == ended_before and refusals.append(error)
                     time.sleep(0.001)
         thread = threading.Thread(target=lock_again_and_again); thread.start()
         def one(): return 1

@@ -30,7 +30,12 @@ def condensed(blocks):
 
 def _entry_for(entries):
     _, paths, digests, stamps, are_relative = zip(*entries)
-    folder = os.path.dirname(os.path.commonprefix(paths))
+    # Python 3.15 deprecates `commonprefix`, and `commonpath` refuses paths on different drives.
+    first, last = min(paths), max(paths)
+    length = 0
+    while length < len(first) and first[length] == last[length]:
+        length += 1
+    folder = os.path.dirname(first[:length])
     names = "\0".join([path[len(folder) :].lstrip(os.sep) for path in paths])
     packed = binascii.b2a_base64(zlib.compress(os.fsencode(names))).decode("ascii").strip()  # novm
     return (

@@ -11,6 +11,11 @@ frozendict, sentinel = (vars(builtins)[name] for name in ("frozendict", "sentine
 Path("config.py").write_text("STEPS = 10\nUNSET = sentinel('UNSET')\n")
 Path("model.py").write_text("import config\ndef steps(): return config.STEPS\n")
 Path("stages.py").write_text("lazy from model import steps\ndef run(): return steps()\n")
+Path("tables.py").write_text("SIZES = [1]\n")
+Path("units.py").write_text("SCALE = 1\n")
+Path("sums.py").write_text(
+    "lazy import units\nlazy from tables import SIZES\ndef total(): return sum(SIZES) * units.SCALE\n"
+)
 Path("vault.py").write_text("TOKENS = frozendict()\ndef token(): return TOKENS['lab']\n")
 Path("lists.py").write_text(
     "def read():\n"
@@ -22,6 +27,7 @@ import config
 import lists
 import pymw
 import stages
+import sums
 import vault
 from pymw import results
 from pymw.runs import small_values
@@ -59,6 +65,13 @@ def task(marker):
 with pymw.Master(sys.argv[1], max_workers=1) as master:
     for config.STEPS in (500, 600):
         assert master.submit(stages.run).result(60) == config.STEPS
+    assert master.submit(sums.total).result(60) == 1
+    import tables
+    import units
+
+    tables.SIZES.append(2)
+    units.SCALE = 10
+    assert master.submit(sums.total).result(60) == 30
     value = master.submit(task, MISSING).result(60)
     assert value == task(MISSING), value
     assert master.submit(lambda marker: marker, MISSING).result(60) is MISSING

@@ -86,6 +86,25 @@ def _visit_lazy_import(search: Search, module_name: str, bound_name: str) -> Non
         if name == bound_name:
             search.snapshot.code.late_names.update(full_name.split("."))
             visit_late_import(search, full_name, search.is_readable)
+            if search.is_readable and _is_loaded(full_name):
+                _bind(search, module_name, bound_name)
+
+
+def _is_loaded(full_name: str) -> bool:
+    """Return whether the program has imported this module of its own, or the one with this variable."""
+    module_name, _, name = full_name.rpartition(".")
+    is_variable = name in getattr(sys.modules.get(module_name), "__dict__", ())
+    return is_own(module_name) if is_variable else full_name in sys.modules and is_own(full_name)
+
+
+def _bind(search: Search, module_name: str, name: str) -> None:
+    """Resolve a lazy import, as a call here would. A worker may have done so before its value changed."""
+    module = sys.modules[module_name]
+    try:
+        value = getattr(module, name)
+    except Exception:  # the task fails in the same way if it uses the name
+        return
+    search.postpone(name, Attribute(Owner(module, module_name, ()), name, value))
 
 
 def visit_late_import(search: Search, name: str, is_read: bool) -> None:

@@ -101,7 +101,7 @@ def test_a_whole_archive_is_good(archive: Path) -> None:
 
 def test_a_flipped_bit_is_noticed(archive: Path) -> None:
     data = bytearray(archive.read_bytes())
-    data[len(data) // 2] ^= 1
+    data[data.index(worker_archive.MAIN)] ^= 1  # not in a header, where some fields mean nothing
     archive.write_bytes(data)
     with pytest.raises(FormatError, match="holds a damaged"):
         worker_archive.verify(archive)

@@ -151,19 +151,20 @@ def test_a_thread_finds_no_lock_that_it_has_closed(run):
     """Except while a worker starts: newer Pythons let threads run during any start of a subprocess."""
     output = run("""
         import fcntl, subprocess, threading
-        refusals, begun, ended, is_over = [], [], [], threading.Event()
+        refusals, is_over = [], threading.Event()
+        sys.begun, sys.ended = [], []  # as variables, they would be data that change during a submit
         def counted(self, *args, start=subprocess.Popen._execute_child):
-            begun.append(1)
+            sys.begun.append(1)
             try: start(self, *args)
-            finally: ended.append(1)
+            finally: sys.ended.append(1)
         subprocess.Popen._execute_child = counted
         def lock_again_and_again():
             ended_before = 0  # when the file was last locked
             while not is_over.is_set():
-                ended_now = len(ended)
+                ended_now = len(sys.ended)
                 with open("locked", "w") as file:
                     try: fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB); ended_before = ended_now
-                    except OSError as error: len(begun) == ended_before and refusals.append(error)
+                    except OSError as error: len(sys.begun) == ended_before and refusals.append(error)
                     time.sleep(0.001)
         thread = threading.Thread(target=lock_again_and_again); thread.start()
         def one(): return 1

@@ -33,7 +33,8 @@ _HOLDERS = (
     ("os", "", _OF_OS),
     (os.name, "", _OF_OS),  # after `from os import listdir`, the function's pickle has posix.listdir
     ("pathlib", "_normal_accessor", _OF_OS),  # before Python 3.11
-    ("glob", "_StringGlobber", ("scandir", "lstat", "lexists")),  # since Python 3.13
+    # Since Python 3.13. From 3.14 on, its `scandir` is another function, which calls that of os.
+    ("glob", "_StringGlobber", sys.version_info < (3, 14) and ("scandir", "lstat") or ("lexists",)),
     ("glob", "", ("iglob",)),
     ("ctypes", "", ("_dlopen",)),
     ("sqlite3", "", ("connect",)),

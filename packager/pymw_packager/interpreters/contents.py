@@ -83,7 +83,6 @@ SELDOM = frozenset(
         "chunk",
         "cmd",
         "code",
-        "codeop",
         "compileall",
         "crypt",
         "curses",
@@ -200,7 +199,7 @@ ASIAN_CODECS = frozenset([
 # fmt: off
 EVERY_TASK = frozenset([
     "_colorize", "_compat_pickle", "_opcode_metadata", "_py_warnings", "_weakrefset", "annotationlib", "ast",
-    "base64", "collections", "contextlib", "copy", "copyreg", "ctypes/__init__", "ctypes/_endian",
+    "base64", "codeop", "collections", "contextlib", "copy", "copyreg", "ctypes/__init__", "ctypes/_endian",
     "ctypes/wintypes", "dataclasses", "dis", "encodings/__init__", "encodings/aliases", "encodings/utf_8",
     "enum", "fnmatch", "functools", "glob", "hashlib", "importlib/__init__", "inspect", "keyword",
     "linecache", "locale", "logging/__init__", "opcode", "operator", "pickle", "platform", "re", "reprlib",

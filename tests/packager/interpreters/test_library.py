@@ -1,6 +1,7 @@
 """The standard library: what travels, and how it is compiled."""
 
 import marshal
+import re
 import zipfile
 from importlib.machinery import FrozenImporter
 from pathlib import Path
@@ -79,6 +80,14 @@ def test_a_lean_library_says_of_what_it_lacks_how_to_get_it() -> None:
         with pytest.raises(ModuleNotFoundError, match=f"has no {module}; build it without --lean") as caught:
             exec(kept[path])
         assert caught.value.name == module
+
+
+def test_what_every_task_imports_needs_nothing_that_a_lean_library_lacks() -> None:
+    modules = library.running()
+    sources = [modules[path] for path in modules if contents.is_among(path, contents.EVERY_TASK)]
+    imported = re.findall(r"^(?:import|from) ([\w.]+)", b"\n".join(sources).decode(), re.MULTILINE)
+    assert "linecache" in imported
+    assert list(filter(contents.is_not_lean, imported)) == []
 
 
 def test_a_lean_library_has_compiled_only_what_every_task_imports(tmp_path: Path) -> None:

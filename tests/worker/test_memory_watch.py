@@ -8,6 +8,7 @@ from contextlib import suppress
 from pathlib import Path
 
 import pytest
+from pymw.programs.large_data.data_file import create_in_memory
 from pymw_worker import names
 from pymw_worker.boinc import exit_codes
 from pymw_worker.posix import census, memory, memory_watch
@@ -215,7 +216,7 @@ def test_the_cache_of_zfs_is_available_except_in_a_container(meminfo: Meminfo, m
     lines = ["9 1 0x01 123 33456 5 6", "name type data", f"c_min 4 {30 << 20}", f"size 4 {500 << 20}"]
     meminfo.zfs_cache.write_text("\n".join([*lines, "data_size 4 77"]))
     assert memory.supply().available == 490 << 20
-    with os.fdopen(os.memfd_create("lxcfs"), "w+") as of_container:  # on another file system, as under LXC
+    with os.fdopen(create_in_memory("lxcfs"), "w+") as of_container:  # on another file system, as under LXC
         print(meminfo.path.read_text(), file=of_container, flush=True)
         monkeypatch.setattr(memory, "MEMINFO", f"/proc/self/fd/{of_container.fileno()}")
         assert memory.supply().available == 20 << 20

@@ -23,6 +23,7 @@ from pymw.system import shared_tables
 COMPARED_BLOCK = 1 << 18  # bytes that are compared at once, which a processor's cache holds
 _MAX_WRITE = 1 << 30  # bytes at once, as systems take no more than 2 GB
 _ALIGNMENT = 64
+_CLOSE_ON_EXEC = 1  # MFD_CLOEXEC
 
 _numbers = itertools.count()
 
@@ -39,8 +40,8 @@ class DataFile:
         """Create it in memory, or where that is impossible in the folder. Raises OSError."""
         self.number = next(_numbers)
         self._size = 0
-        if hasattr(os, "memfd_create"):
-            descriptor = os.memfd_create("pymw data")
+        descriptor = create_in_memory("pymw data")
+        if descriptor is not None:
             self.path = f"/proc/{os.getpid()}/fd/{descriptor}"
             self._open = _OpenFile(descriptor, path_to_remove=None)
         else:
@@ -91,6 +92,22 @@ class _OpenFile:
         if self._path_to_remove is not None and not is_fork:
             with suppress(OSError):  # Windows keeps it while a task uses it; the folder is removed later
                 Path(self._path_to_remove).unlink()
+
+
+def create_in_memory(label: str) -> int | None:
+    """Return the descriptor of a new file without a name; None if the system has none. Raises OSError."""
+    if hasattr(os, "memfd_create"):
+        return os.memfd_create(label)
+    if sys.platform != "linux":
+        return None
+    # A Python that was built for old systems, such as conda's, lacks the function even where Linux has it.
+    import ctypes  # noqa: PLC0415  it takes a while, and only large data need it
+
+    create = getattr(ctypes.CDLL(None), "memfd_create", None)
+    if create is None:
+        return None
+    descriptor: int = create(label.encode(), _CLOSE_ON_EXEC)
+    return descriptor if descriptor >= 0 else None
 
 
 def _are_equal(first: memoryview, second: memoryview) -> bool:

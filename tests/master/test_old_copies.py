@@ -167,7 +167,7 @@ print(list(master.map(embed, range(3), chunksize=3)))
 def test_a_managers_proxy_has_no_size_as_stored_data_do(tmp_path):
     text = """
 import multiprocessing
-with multiprocessing.Manager() as manager:
+with multiprocessing.get_context("fork").Manager() as manager:
     SHARED = {"seen": manager.list()}
     def note(n): SHARED["seen"].append(n)
     list(master.map(note, range(3)))

@@ -373,6 +373,18 @@ def test_each_failure_of_a_large_chunk_has_its_traceback(interface):
     assert [f"KeyError: {key}" in str(error.__cause__) for key, error in enumerate(errors)] == [True] * 120
 
 
+def test_a_huge_map_in_a_run_does_not_run_far_ahead_of_slow_workers(tmp_path):
+    numbers = itertools.count()
+    interface = Inline(hold=True)
+    interface.width = 2
+    master = pymw.Master(interface, run=tmp_path / "run")
+    try:
+        master.map(max, range(10**12), numbers)
+        assert next(numbers) < 100
+    finally:
+        master.detach()
+
+
 @pytest.mark.slow
 def test_a_huge_map_in_a_run_gives_its_first_values_after_few_submissions(tmp_path):
     numbers = itertools.count()

@@ -196,13 +196,27 @@ class Chunking:
         """Return how many tasks may be unfinished, given the calls that remain if that is known."""
         if self._is_hurried:
             return sys.maxsize
-        # A map that is too long to be submitted at once needs its program anyway. So its values go first.
-        is_too_long = left is not None and self._running + left / self._size > _TASKS
-        if self._is_eager and not (is_too_long and self._ready):
+        if self._is_eager and not self._is_too_long(left):
+            return _TASKS
+        wants_stock = self.hands_over or not self._width()  # for computers that may come at any time
+        if self._is_eager and wants_stock and not self._ready:
             return _TASKS
         # Measured chunks are formed as late as possible. Others may run further ahead as tasks end.
         enough = self._width.enough_tasks()
         return enough if self.learns else min(_TASKS, enough + self._ended)
+
+    def _is_too_long(self, left: int | None) -> bool:
+        """Return whether the map cannot be submitted at once. It needs its program, so values go first."""
+        return left is not None and self._running + left / self._size > _TASKS
+
+    def should_read_first(self, left: int | None) -> bool:
+        """Return whether the reader should take a value, and leave further calls to the next end of a task.
+
+        Workers may end short tasks as fast as it submits them, so that there would always be room.
+        """
+        if not self._ready or self.buffersize is not None:
+            return False
+        return self._is_too_long(left) and self._running >= self._width.enough_tasks()
 
     def are_too_many(self, calls: int) -> bool:
         """Return whether this many more calls cannot be submitted before others have ended."""

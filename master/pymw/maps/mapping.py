@@ -113,7 +113,7 @@ class Map:
         try:
             if at_once:
                 self._submit_all()
-            self._feed()
+            self._feed(is_reader=True)
             if self._error is not None:
                 raise self._error
         except BaseException as error:  # the values will not be read
@@ -232,15 +232,20 @@ class Map:
 
     # Submitting.
 
-    def _feed(self) -> None:
-        """Submit calls while there is room."""
+    def _feed(self, is_reader: bool = False) -> None:
+        """Submit calls while there is room, or until the reader should take a value."""
         # Another thread that does so looks for room again when it is done.
-        while self._has_room() and self._feeding.acquire(blocking=not self._source.any_thread):
+        while self._is_to_feed(is_reader) and self._feeding.acquire(blocking=not self._source.any_thread):
             try:
-                while self._has_room():
+                while self._is_to_feed(is_reader):
                     self._submit_next()
             finally:
                 self._feeding.release()
+
+    def _is_to_feed(self, is_reader: bool) -> bool:
+        if is_reader and self._chunking.should_read_first(self._source.left):
+            return False
+        return self._has_room()
 
     def _submit_all(self) -> None:
         size, stored = 0, set[int]()
@@ -373,13 +378,14 @@ class Map:
         if self._failures:
             raise self._failures.pop()
         if not self._pieces:
-            self._feed()
+            self._feed(is_reader=True)
         if not self._ordered:
             self._wait_for(self._has_turn, end)
         piece = self._take()
         if piece is None:
             return None
-        self._feed()  # there is room for another one now, which should begin before the reader continues
+        # There is room for another one now, which should begin before the reader continues.
+        self._feed(is_reader=True)
         if not piece.is_over:
             self._wait_for(lambda: piece.is_over, end)
         self._awaited = None
@@ -410,7 +416,7 @@ class Map:
                 if not self._changed.wait_for(lambda: condition() or self._waits(), seconds_until(end)):
                     raise NotFinished("the next value of the map was not there in time")
                 is_met = condition()
-            self._feed()
+            self._feed(is_reader=True)
             if is_met:
                 return
 

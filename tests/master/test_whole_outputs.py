@@ -1,11 +1,12 @@
 """Output files are what a program that makes the call, and then ends normally, would have written."""
 
-import gzip
+import importlib
 import random
 import shutil
 import sqlite3
 import subprocess
 import sys
+import tarfile
 import zipfile
 from contextlib import closing
 
@@ -17,7 +18,8 @@ from tests.support.soak import rounds
 pytestmark = pytest.mark.slow
 
 HEAD = """
-import atexit, concurrent.futures, ctypes, gzip, io, multiprocessing.util, sys, threading, weakref, zipfile
+import atexit, concurrent.futures, ctypes, io, multiprocessing.util
+import sys, tarfile, threading, weakref, zipfile
 from pathlib import Path
 LINES = "".join(f"line {n}\\n" for n in range(3000))
 KEPT = []
@@ -34,6 +36,11 @@ def fill(file):
     KEPT.append(file)
     for line in LINES.splitlines(True): file.write(line)
     return file
+def fill_tar(archive):
+    KEPT.append(archive)
+    member = tarfile.TarInfo("a")
+    member.size = len(LINES)
+    archive.addfile(member, io.BytesIO(LINES.encode()))
 def c_stream(path):
     libc = ctypes.CDLL(None)
     libc.fopen.restype = ctypes.c_void_p
@@ -43,7 +50,6 @@ def c_stream(path):
 ANYWHERE = [
     "atexit.register(fill(open({path}, 'w')).close)",
     "fill(open({path}, 'w'))",
-    "fill(gzip.open({path}, 'wt'))",
     "KEPT.append(zipfile.ZipFile({path}, 'w')); KEPT[-1].writestr('a', LINES)",
     "KEPT.append(Table({path}))",
     "atexit.register(Path({path}).write_text, 'late')",
@@ -74,7 +80,7 @@ def contents(path):
     if data.startswith(b"PK"):
         with zipfile.ZipFile(path) as archive:
             return archive.read("a")
-    return gzip.decompress(data) if data.startswith(b"\x1f\x8b") else data
+    return data
 
 
 def outputs_of(folder, interface, statements):
@@ -96,6 +102,25 @@ def test_files_that_are_finished_only_at_the_end_come_back_whole(tmp_path, inter
     expected = outputs_of(tmp_path, "direct", statements)
     assert len(expected) == len(statements) and all(expected.values())
     assert outputs_of(tmp_path, interface, statements) == expected
+
+
+COMPRESSORS = ["gzip", "bz2", "lzma", *["compression.zstd"] * (sys.version_info >= (3, 14))]
+# With "|", tarfile writes to a bare descriptor.
+TAR_MODES = ["w", "w:gz", "w|", "w|gz", "w|xz"]
+
+
+@pytest.mark.parametrize("interface", ["generic", "multicore"])
+def test_compressed_files_and_archives_that_stay_open_come_back_whole(tmp_path, interface):
+    # A direct call is no measure for these: at its own end, Python 3.14 cuts off an open file of gzip.
+    statements = [f"import {name}; fill({name}.open({{path}}, 'wt'))" for name in COMPRESSORS]
+    statements += [f"fill_tar(tarfile.open({{path}}, {mode!r}))" for mode in TAR_MODES]
+    outputs = outputs_of(tmp_path, interface, statements)
+    lines = "".join(f"line {n}\n" for n in range(3000)).encode()
+    for number, name in enumerate(COMPRESSORS):
+        assert importlib.import_module(name).decompress(outputs[f"{number}.txt"]) == lines, name
+    for number, mode in enumerate(TAR_MODES, len(COMPRESSORS)):
+        with tarfile.open(tmp_path / "out" / f"{number}.txt") as archive:
+            assert archive.extractfile("a").read() == lines, mode
 
 
 CLEANING = """

@@ -208,11 +208,16 @@ def _may_hold_file(obj):
 
 def _writes_to(obj, files):
     """Return whether an object is an open file, and may write to one of these."""
-    if type(obj).__name__ not in ("FileIO", "file"):
+    cls = type(obj)
+    # For a mode such as "w|gz", tarfile has a descriptor and no file object.
+    is_tar_stream = cls.__name__ == "_Stream" and cls.__module__ == "tarfile"
+    if not is_tar_stream and cls.__name__ not in ("FileIO", "file"):
         return False
     try:
+        if is_tar_stream:
+            return obj.mode == "w" and _identity(os.fstat(obj.fileobj.fd)) in files
         return obj.mode.strip("bU") != "r" and _identity(os.fstat(obj.fileno())) in files
-    except (AttributeError, ValueError, EnvironmentError):  # it is closed
+    except (AttributeError, ValueError, EnvironmentError):  # it is closed, or the stream has a file object
         return False
 
 

@@ -61,7 +61,7 @@ _LOOKS_FOR_FILES = re.compile(
     rb"|write_text|write_bytes|\b(touch|shutil|basicConfig|\w*FileHandler)\b"
     rb"|abspath|realpath|cwd|\b(absolute|resolve|__file__|mkdtemp|mkstemp|subprocess|popen|system)\b"
     # These parts of the standard library open a file by its name.
-    rb"|[Cc]onfig[Pp]arser|\b(zipfile|ZipFile|tarfile|(Gzip|BZ2|LZMA)File|fileinput|linecache|netrc)\b"
+    rb"|[Cc]onfig[Pp]arser|\b(zipfile|ZipFile|tarfile|(Gzip|BZ2|LZMA|Zstd)File|fileinput|linecache|netrc)\b"
     rb"|\b(FileIO|mailbox|ElementTree|minidom|urlretrieve|dump_stats)\b"
 )
 # These open files with Python's functions, so tasks that use no other libraries keep the program's paths.

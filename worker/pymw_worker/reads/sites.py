@@ -17,7 +17,7 @@ PROCESS = "(process)"  # a pool's initializer runs
 _HELPERS = frozenset(
     (
         "os genericpath posixpath ntpath pathlib glob codecs configparser gzip bz2 lzma string collections "
-        "_collections_abc"
+        "_collections_abc compression"
     ).split()
 )
 _WATCHING = (

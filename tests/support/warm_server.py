@@ -74,7 +74,9 @@ def take_surroundings(request: dict) -> None:
 def run(first: str, *words: str) -> None:
     """Run what follows Python's options on its command line."""
     main = sys.modules["__main__"] = ModuleType("__main__")
-    vars(main).update(__builtins__=builtins, __annotations__={}, __loader__=BuiltinImporter)
+    vars(main).update(__builtins__=builtins, __loader__=BuiltinImporter)
+    if sys.version_info < (3, 14):
+        main.__annotations__ = {}
     if first == "-m":
         sys.path[0] = str(Path.cwd())
         sys.argv = [first, *words[1:]]
@@ -88,7 +90,9 @@ def run(first: str, *words: str) -> None:
         sys.path[0] = str(script.resolve().parent)
         sys.argv = [first, *words]
         loader = SourceFileLoader("__main__", str(script))
-        vars(main).update(__file__=str(script), __cached__=None, __loader__=loader)
+        vars(main).update(__file__=str(script), __loader__=loader)
+        if sys.version_info < (3, 15):
+            main.__cached__ = None
         exec(compile(script.read_bytes(), script, "exec"), vars(main))
 
 

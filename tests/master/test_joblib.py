@@ -5,13 +5,14 @@ import random
 import subprocess
 import sys
 import time
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import Future, ThreadPoolExecutor
 
 import joblib
 import numpy as np
 import pymw
 import pytest
 from joblib.externals.loky.process_executor import TerminatedWorkerError
+from pymw.executor import joblib_backend
 from pymw.maps.map_piece import MapPiece
 
 from tests.master.interfaces.tasks import die
@@ -127,6 +128,25 @@ def test_a_batch_reports_a_crash_and_an_argument_that_cannot_be_sent():
         parallel(joblib.delayed(list)(each) for each in ["a", (x for x in "b"), "c", "d"])
     with pytest.raises(TerminatedWorkerError):
         parallel(joblib.delayed(abs if i else os._exit)(i) for i in range(4))
+
+
+def test_a_late_end_of_a_failed_call_does_not_reach_the_next_call(monkeypatch):
+    late = Future()
+    failed = Future()
+    failed.set_exception(ValueError("first"))
+    parallel = joblib.Parallel(batch_size=1)
+    with monkeypatch.context() as patch, pytest.raises(ValueError, match="first"):
+        futures = iter([late, failed])
+        patch.setattr(joblib_backend, "_joined", lambda tasks: next(futures))
+        parallel(joblib.delayed(abs)(i) for i in range(2))
+    executor_for = joblib_backend._executor
+
+    def end_late(*wanted):
+        late.set_exception(ValueError("late"))
+        return executor_for(*wanted)
+
+    monkeypatch.setattr(joblib_backend, "_executor", end_late)
+    assert parallel(joblib.delayed(abs)(-i) for i in range(3)) == [0, 1, 2]
 
 
 def test_a_batch_runs_on_threads():

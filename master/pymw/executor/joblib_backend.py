@@ -26,6 +26,7 @@ from pymw.executor import broken_pool
 from pymw.executor.blocks import Block
 from pymw.executor.joblib_batch import Chunk, one_call
 from pymw.executor.joblib_call import ParallelCall
+from pymw.executor.joblib_callback import Callbacks
 from pymw.executor.process_pool import Executor
 from pymw.future import Future
 from pymw.interfaces import registry
@@ -139,6 +140,7 @@ class Backend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]
         self.block = Block('parallel_config("pymw", ...)', options, _OTHER_BACKEND_ADVICE)
         self._executor: _Pool | None = None
         self._futures: WeakSet[Future[Any] | Chunk] = WeakSet()  # of the Parallel call that runs
+        self._callbacks = Callbacks()
         # In a run, by joblib's identifiers. Calls that return generators share this backend while they run.
         self._calls: dict[object, ParallelCall] = {}
         self._origins: WeakKeyDictionary[Any, Origin] = WeakKeyDictionary()  # of each Parallel's latest call
@@ -222,7 +224,7 @@ class Backend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]
             call.note(futures)
         future = chunk or _joined(futures)
         if callback is not None:
-            future.add_done_callback(callback)
+            future.add_done_callback(self._callbacks.wrapped(callback))
         return future
 
     apply_async = submit  # its name before joblib 1.5
@@ -240,6 +242,7 @@ class Backend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]
 
     def abort_everything(self, ensure_ready: bool = True) -> None:
         """Stop the running tasks: their values are no longer needed."""
+        self._callbacks.drop_aborted()
         for call in list(self._calls.values()):
             if call.is_aborting:
                 call.abort()

@@ -72,7 +72,9 @@ class Version:
         folders = [str(self._root / name) for name in _PACKAGE_FOLDERS]
         self._variables = {**os.environ, "PYTHONPATH": os.pathsep.join(folders)}
         self._variables["XDG_CACHE_HOME"] = str(self._folder / "cache")
-        self._variables["PATH"] = os.pathsep.join([str(Path(sys.executable).parent), os.environ["PATH"]])
+        # The environments of scripts/libraries have no command `pymw`.
+        commands = [str(Path(sys.executable).parent), str(ROOT / ".venv" / "bin"), os.environ["PATH"]]
+        self._variables["PATH"] = os.pathsep.join(commands)
         self._variables.pop("PYTHONDONTWRITEBYTECODE", None)
         packages = [package for folder in folders for package in Path(folder).glob("pymw*")]
         subprocess.run([sys.executable, "-m", "compileall", "-qq", *packages], check=False, timeout=_PATIENCE)

@@ -3,6 +3,7 @@
 import builtins
 import contextlib
 import io
+import math
 import sys
 import typing
 from pathlib import Path
@@ -74,6 +75,7 @@ with pymw.Master(sys.argv[1], max_workers=1) as master:
     assert master.submit(sums.total).result(60) == 30
     value = master.submit(task, MISSING).result(60)
     assert value == task(MISSING), value
+    assert master.submit(math.factorial, 3).result(60) == 6  # its module math.integer has no package
     assert master.submit(lambda marker: marker, MISSING).result(60) is MISSING
     closed, extra_items, tagged = master.submit(classes).result(60)
     assert (closed, extra_items, tagged, tagged.tag) == (True, int, (1, 2), "a")

@@ -35,10 +35,12 @@ def is_handmade(name: str) -> bool:
     if not isinstance(module, ModuleType):
         return False
     spec = getattr(module, "__spec__", None)
+    # What is written in C cannot be sent by value. Cython creates modules with nothing but a name, and
+    # `math.integer` of Python 3.15 has no package.
+    if "__builtins__" not in vars(module):
+        return False
     if spec is None:
-        # Cython creates modules with nothing but a name; classes written in C cannot be sent by value.
-        has_run_python = "__builtins__" in vars(module)
-        return has_run_python and module_origin.spec_of(name) is None
+        return module_origin.spec_of(name) is None
     parent = name.rpartition(".")[0]
     if not parent or not spec.has_location:
         return False

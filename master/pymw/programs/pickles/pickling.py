@@ -16,6 +16,7 @@ from __future__ import annotations
 
 import copyreg
 import io
+import math
 import pickle
 import sys
 from collections import ChainMap
@@ -114,6 +115,8 @@ class ProgramPickler(cloudpickle.Pickler):  # type: ignore[misc]
             return self.reduce_function_or_class(obj)
         if isinstance(obj, ModuleType):
             return self._reduce_module(obj)
+        if kind is BuiltinFunctionType and obj.__module__ == "math.integer":
+            return getattr, (math, obj.__name__)  # Pythons before 3.15 have it only there
         may_be_global = kind in (MethodType, BuiltinFunctionType) or library_objects.is_random_generator(kind)
         if may_be_global and (module_and_name := immutable.as_global_of_its_module(obj)):
             return getattr, module_and_name

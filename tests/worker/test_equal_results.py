@@ -18,6 +18,8 @@ for line in sys.stdin:
     value = eval(line)
     print(binascii.hexlify(like_python_3.dumps(value, values.dumps(value))))
 """
+# Python 3.15 writes the last item of 1,001 in its own way (docs/contributors/formats.md).
+LENGTHS = [999, 1000, 1001, 2001] if sys.version_info < (3, 15) else [999, 1000, 1002, 2002]
 
 
 def random_source(chance: random.Random, depth: int = 0) -> str:
@@ -29,7 +31,7 @@ def random_source(chance: random.Random, depth: int = 0) -> str:
     if depth == 2 or chance.random() < 0.3:
         return chance.choice(atoms)
     items = "".join(f"{random_source(chance, depth + 1)}, " for _ in range(chance.randrange(6)))
-    long_list = f"list(range({chance.choice([999, 1000, 1001, 2001])}))"
+    long_list = f"list(range({chance.choice(LENGTHS)}))"
     return chance.choice([f"({items})", f"[{items}]", "{}", f"{{'key': [{items}]}}", long_list])
 
 

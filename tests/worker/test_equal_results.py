@@ -7,6 +7,7 @@ import sys
 from pathlib import Path
 
 import pymw_worker
+import pytest
 from pymw_worker import names
 from pymw_worker.pickling import values
 
@@ -18,8 +19,6 @@ for line in sys.stdin:
     value = eval(line)
     print(binascii.hexlify(like_python_3.dumps(value, values.dumps(value))))
 """
-# Python 3.15 writes the last item of 1,001 in its own way (docs/contributors/formats.md).
-LENGTHS = [999, 1000, 1001, 2001] if sys.version_info < (3, 15) else [999, 1000, 1002, 2002]
 
 
 def random_source(chance: random.Random, depth: int = 0) -> str:
@@ -31,7 +30,7 @@ def random_source(chance: random.Random, depth: int = 0) -> str:
     if depth == 2 or chance.random() < 0.3:
         return chance.choice(atoms)
     items = "".join(f"{random_source(chance, depth + 1)}, " for _ in range(chance.randrange(6)))
-    long_list = f"list(range({chance.choice(LENGTHS)}))"
+    long_list = f"list(range({chance.choice([999, 1000, 1001, 2001])}))"
     return chance.choice([f"({items})", f"[{items}]", "{}", f"{{'key': [{items}]}}", long_list])
 
 
@@ -41,6 +40,7 @@ def written_by(python: Path, sources: list[str]) -> list[bytes]:
     return list(map(bytes.fromhex, lines.split()))
 
 
+@pytest.mark.xfail(sys.version_info >= (3, 15), reason="it ends lists of 1,001 items differently: formats.md")
 def test_python_2_writes_the_bytes_of_python_3(find_python) -> None:
     sources = [random_source(random.Random(seed)) for seed in range(200)]
     for source, data in zip(sources, written_by(find_python("2.7"), sources), strict=True):

@@ -11,21 +11,18 @@ import sysconfig
 from collections.abc import Callable
 from pathlib import Path
 
-import pymw_platforms
 import pytest
 from packaging.version import Version
 from pymw_packager import tools
-from pymw_packager.interpreters.conda import parts
 
 from scripts import pin_pythons
 from tests.master.programs import RULE_PROGRAMS, copy_rule_program
-from tests.support.require import require
+from tests.support.conda_python import of_conda_forge
 from tests.support.soak import only_soaking, rounds
 
 pytestmark = pytest.mark.soak
 
 ROOT = Path(__file__).parent.parent
-LINUX = pymw_platforms.load("x86_64-pc-linux-gnu")
 # Not pin_pythons.NEW_MINORS: some of the locked packages have no wheels for those yet.
 OLDEST, NEWEST = "3.11", pin_pythons.MINORS[-1]
 ADMITTED = [
@@ -56,12 +53,6 @@ def python(request: pytest.FixtureRequest, find_python: Callable[[str], Path], t
     """The Python of a new environment in which PyMW is installed."""
     base = find_python(OLDEST) if request.param == OLDEST else of_conda_forge(NEWEST)
     return environment(base, tmp_path / "env")
-
-
-def of_conda_forge(minor: str) -> Path:
-    require(LINUX.is_this_host(), "x86_64 Linux, for the newest Python")
-    runtime = parts.python(LINUX, minor, print)
-    return runtime.folder / runtime.executable
 
 
 def environment(base: Path, folder: Path) -> Path:

@@ -1,4 +1,4 @@
-"""Python 2 and 3 write equal results for equal plain values, so that they agree in a quorum."""
+"""All Pythons write equal results for equal plain values, so that they agree in a quorum."""
 
 import pickle
 import random
@@ -11,14 +11,20 @@ import pytest
 from pymw_worker import names
 from pymw_worker.pickling import values
 
+from tests.support.conda_python import of_conda_forge
+
 WRITER = """
-import binascii, sys
+import binascii, collections, sys
 sys.path.insert(0, sys.argv[1])
 from pymw_worker.pickling import like_python_3, values
 for line in sys.stdin:
     value = eval(line)
-    print(binascii.hexlify(like_python_3.dumps(value, values.dumps(value))))
+    data = values.dumps(value)
+    if sys.version_info < (3,):
+        data = like_python_3.dumps(value, data)
+    print(binascii.hexlify(data).decode("ascii"))
 """
+LENGTHS = [999, 1000, 1001, 1002, 2000, 2001]  # pickle writes a thousand items at a time
 
 
 def random_source(chance: random.Random, depth: int = 0) -> str:
@@ -30,8 +36,8 @@ def random_source(chance: random.Random, depth: int = 0) -> str:
     if depth == 2 or chance.random() < 0.3:
         return chance.choice(atoms)
     items = "".join(f"{random_source(chance, depth + 1)}, " for _ in range(chance.randrange(6)))
-    long_list = f"list(range({chance.choice([999, 1000, 1001, 2001])}))"
-    return chance.choice([f"({items})", f"[{items}]", "{}", f"{{'key': [{items}]}}", long_list])
+    container = f"{chance.choice(['list', 'dict.fromkeys'])}(range({chance.choice(LENGTHS)}))"
+    return chance.choice([f"({items})", f"[{items}]", "{}", f"{{'key': [{items}]}}", container])
 
 
 def written_by(python: Path, sources: list[str]) -> list[bytes]:
@@ -40,11 +46,21 @@ def written_by(python: Path, sources: list[str]) -> list[bytes]:
     return list(map(bytes.fromhex, lines.split()))
 
 
-@pytest.mark.xfail(sys.version_info >= (3, 15), reason="it ends lists of 1,001 items differently: formats.md")
 def test_python_2_writes_the_bytes_of_python_3(find_python) -> None:
     sources = [random_source(random.Random(seed)) for seed in range(200)]
     for source, data in zip(sources, written_by(find_python("2.7"), sources), strict=True):
         assert data == values.dumps(eval(source)), source
+
+
+@pytest.mark.slow
+def test_python_3_15_writes_the_bytes_of_earlier_ones(find_python) -> None:
+    sources = [random_source(random.Random(seed)) for seed in range(200)]
+    others = ["{1}", "[[]] * 2", "b'b'", "1j", "int", "bytearray(2)", "collections.deque(range(1001))"]
+    others.append("collections.OrderedDict.fromkeys(range(1000))")
+    sources += [f"[{other}, list(range(1001)), dict.fromkeys(range(1000))]" for other in others]
+    earlier = written_by(find_python("3.11"), sources)
+    for source, old, new in zip(sources, earlier, written_by(of_conda_forge("3.15"), sources), strict=True):
+        assert new == old, source
 
 
 def test_other_values_keep_the_form_of_python_2(find_python) -> None:

@@ -11,8 +11,8 @@ import pickle
 import struct
 
 from pymw_worker import text
+from pymw_worker.pickling import batches
 
-_BATCH = 1000  # items, as in Python 3's _pickle.c
 _GROWTH = 4  # a short `str` grows most: from two bytes to five
 _SHORT_TUPLES = (pickle.EMPTY_TUPLE, pickle.TUPLE1, pickle.TUPLE2, pickle.TUPLE3)
 
@@ -53,33 +53,15 @@ class _Writer(object):
         if type(value) is tuple:
             is_short = len(value) < len(_SHORT_TUPLES)
             self._write("" if is_short else pickle.MARK)
-            self._save_all(value)
+            for item in value:
+                self.save(item)
             self._write(_SHORT_TUPLES[len(value)] if is_short else pickle.TUPLE)
             return
         if id(value) in self._mutable:
             raise _NotPlain()
         self._mutable.add(id(value))
-        if type(value) is list:
-            self._write(pickle.EMPTY_LIST)
-            self._save_batches(value, self.save, pickle.APPEND, pickle.APPENDS)
-        else:
-            self._write(pickle.EMPTY_DICT)
-            self._save_batches(list(value.items()), self._save_all, pickle.SETITEM, pickle.SETITEMS)
-
-    def _save_all(self, values):
-        for value in values:
-            self.save(value)
-
-    def _save_batches(self, items, save, add_one, add_several):
-        if len(items) == 1:
-            save(items[0])
-            self._write(add_one)
-            return
-        for start in range(0, len(items), _BATCH):
-            self._write(pickle.MARK)
-            for item in items[start : start + _BATCH]:
-                save(item)
-            self._write(add_several)
+        self._write(pickle.EMPTY_LIST if type(value) is list else pickle.EMPTY_DICT)
+        batches.write_items(value, self._write, self.save)
 
 
 def _atom(value):

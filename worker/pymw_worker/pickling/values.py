@@ -28,6 +28,7 @@ from pymw_worker import text
 from pymw_worker.errors import Unreturnable
 from pymw_worker.pickling import (
     added_attributes,
+    batches,
     lost_classes,
     omitted_attributes,
     returned_parts,
@@ -54,6 +55,8 @@ OBJECT = 8
 _STRINGS = {text.BYTES: 1, text.TEXT: 1}
 _IMMUTABLE = dict.fromkeys(state_comparison.ATOMS + (tuple,))
 _SETS = {set: 1, frozenset: 1}
+# The containers for which this Python's pickler in C may write other batches than canonical pickles have.
+_BATCHED = {list: 1, dict: 1} if sys.version_info >= (3, 15) else {}
 _NAMED = (type, types.FunctionType)
 _HEAP_TYPE = 1 << 9  # Py_TPFLAGS_HEAPTYPE: a class that Python code has defined
 _TUPLE_MAKERS = ("collections", "typing")  # the modules whose methods any class of named tuples may have
@@ -150,10 +153,12 @@ def _within_limits(value, forms):
 def _canonical(value, forms, budget):
     survey = _Survey(forms, budget)
     data = _pickled(_fast_pickler, value, survey, forms, True)
-    if not survey.met_twice and not survey.has_sets:
-        return data
     known = _Survey(forms, budget, survey.met_twice)
-    return _pickled(_OrderingPickler, value, known, forms, False)
+    if survey.met_twice or survey.has_sets:
+        return _pickled(_OrderingPickler, value, known, forms, False)
+    if survey.has_other_batches:
+        return _pickled(_BatchingPickler, value, known, forms, False)
+    return data
 
 
 def _ordinary(value, forms):
@@ -207,6 +212,19 @@ class _OrderingPickler(_PurePickler):
     dispatch[frozenset] = save_set
 
 
+class _BatchingPickler(_OrderingPickler):
+    """Writes what the pickler in C does up to Python 3.14, for a value that shares no part."""
+
+    dispatch = _OrderingPickler.dispatch.copy()
+
+    def save_container(self, obj):
+        self.write(pickle.EMPTY_LIST if type(obj) is list else pickle.EMPTY_DICT)
+        batches.write_items(obj, self.write, self.save)
+
+    dispatch[list] = save_container
+    dispatch[dict] = save_container
+
+
 class _Survey(object):
     """Examines each object before it is written.
 
@@ -214,10 +232,11 @@ class _Survey(object):
         met_twice: The mutable objects that occur more than once, by id. Unless they are given, each is
             written only the first time, so that the survey of an object that contains itself ends.
         has_sets: Whether the value has a set.
+        has_other_batches: Whether the pickler in C ends one of its lists or dictionaries in another way.
     """
 
     def __init__(self, forms, budget, met_twice=None):
-        self.has_sets = False
+        self.has_sets = self.has_other_batches = False
         self.met_twice = met_twice
         self._goes_on = met_twice is not None
         if met_twice is None:
@@ -262,6 +281,8 @@ class _Survey(object):
                     self.met_twice[id(obj)] = obj
                     return 0
                 met[id(obj)] = obj  # keeps the object alive, so that no other gets its id
+            if kind in _BATCHED and batches.may_end_differently(obj):
+                self.has_other_batches = True
             if kind in _SETS:
                 # This pickle will not be used. Write only the elements: in its fast mode the pickler in C
                 # miscounts frozensets.

@@ -123,6 +123,7 @@ class Slow(complex):
     """Takes long to compare, so that calls share a comparison however busy the computer is."""
 
     def __reduce_ex__(self, protocol):  # type: ignore[no-untyped-def]
+        vars(sys)["comparisons"] = vars(sys).get("comparisons", 0) + 1
         time.sleep(0.05)
         return Slow, ()
 
@@ -131,27 +132,28 @@ LINKS = collections.defaultdict(list, {n: [Slow()] if n == 0 else [n] for n in r
 
 
 def follow(n, kind):  # type: ignore[no-untyped-def]
-    """Change a large variable in one call. Return its size, and whether any call has begun twice."""
-    begun = vars(sys).setdefault(f"begun with {kind}", [])
-    begun.append(n)
+    """Change a large variable in one call. Return its size, and whether calls have shared a comparison."""
+    # One for each call that has begun, also if it is dropped. A stall may keep any two calls from sharing.
+    counts = vars(sys).setdefault(f"counts with {kind}", [])
+    counts.append(vars(sys)["comparisons"])
     size, end = len(LINKS), time.time() + 1.1
     if n == 0 and kind == "file":
         vars(sys)["log"] = Path("log").open("w")  # noqa: SIM115
-    if n == 3:
+    if n == 10:
         LINKS[-1]
-    while n == 5 and kind == "long" and time.time() < end:
+    while n == 12 and kind == "long" and time.time() < end:
         pass
-    if n == 7 and kind == "file":
+    if n == 13 and kind == "file":
         vars(sys).pop("log").close()
-    return size, len(begun) > len(set(begun))
+    return size, len(counts) > len(set(counts))
 
 
 def repeated() -> None:
-    """Print for each kind of calls their sizes, and whether some were repeated."""
+    """Print for each kind of calls their sizes, and whether some of them have shared a comparison."""
     for interface in ("multicore", "generic"):
         with pymw.Master(interface, max_workers=1, progress=False, outputs=False) as master:
             for kind in ("short", "long", "file"):
-                pairs = list(master.map(functools.partial(follow, kind=kind), range(8), chunksize=8))
+                pairs = list(master.map(functools.partial(follow, kind=kind), range(14), chunksize=14))
                 print(interface, kind, {size for size, _ in pairs}, pairs[-1][1])
 
 

@@ -402,6 +402,26 @@ with pymw.Master(max_workers=1) as master:
 
 
 @pytest.mark.slow
+@on_linux
+@pytest.mark.parametrize("interface", ["multicore", "generic"])
+def test_a_comparison_in_the_middle_of_a_call_is_no_effect_of_that_call(tmp_path, interface):
+    text = """
+class Slow(complex):
+    def __reduce_ex__(self, protocol):
+        vars(sys)["compared"] = vars(sys).get("compared", 0) + 1
+        return time.sleep(0.04) or (Slow, ())
+ROWS = [Slow(), *([n] for n in range(1000))]
+def call(n):
+    if n == 3: time.sleep(0.2)  # it is confirmed before it waits
+    return len(ROWS) and sys.compared
+with pymw.Master(sys.argv[1], max_workers=1) as master:
+    counts = list(master.map(call, range(60), chunksize=60))
+print(json.dumps([counts[-1] - counts[4], 0]))
+"""
+    assert calls_of(tmp_path, text, interface)[0] < 30
+
+
+@pytest.mark.slow
 def test_a_finding_fails_its_own_task_and_no_held_one(tmp_path):
     text = """
 import random

@@ -28,6 +28,8 @@ _COST_OF_WAIT = 3e-4  # seconds that it takes to begin and end one
 _QUICK = 5e-5  # seconds of a comparison that costs no more than observing a call
 _FINAL_CALL = 1.0  # seconds after which a call is not repeated, as the manual promises
 _LONG_CALL = 0.5  # seconds; with a tick, it is well below that
+# A loop of short sleeps gets all its ticks in our substitute, and our comparison calls ctypes.string_at.
+_ACTING_FOR_CALLER = (announcements.__name__, "ctypes")
 # Taken now, because a call may replace them.
 _clock = getattr(time, "perf_counter", time.time)
 _processor_clock = getattr(time, "process_time", time.time)
@@ -237,7 +239,7 @@ class Waiting(object):
 def _on_event(event, arguments):
     if not _outstanding or event == "builtins.id":  # that one comes millions of times
         return
-    # Since Python 3.14 each call through ctypes is announced, also those that gather our evidence.
+    # Since Python 3.14 each call through ctypes is announced, also those that compare, or gather evidence.
     if event == "ctypes.call_function" and _is_ours(sys._getframe(1)):
         return
     _outstanding[0]._take_event(event, arguments)
@@ -249,7 +251,10 @@ def _on_tick(number, frame):
 
 
 def _is_ours(frame):
-    # A loop of short sleeps gets all its ticks in the substitute, so the caller of that decides.
-    while frame.f_globals is vars(announcements) and frame.f_back is not None:
+    while _module_of(frame) in _ACTING_FOR_CALLER and frame.f_back is not None:
         frame = frame.f_back
-    return str(frame.f_globals.get("__name__")).startswith(("pymw.", "pymw_worker."))
+    return _module_of(frame).startswith(("pymw.", "pymw_worker."))
+
+
+def _module_of(frame):
+    return str(frame.f_globals.get("__name__"))

@@ -5,7 +5,7 @@ cache on first use. `tool_pins/` has the versions and hashes of each tool and of
 writes them.
 
 Pins must also serve Pythons that are newer than they are. Most tools' wheels suit every Python. The others
-are installed for SPARE_PYTHON if they have no wheel for the running one.
+are installed for a spare Python if they have no wheel for the running one.
 """
 
 import csv
@@ -31,11 +31,12 @@ from pymw_packager.progress import PlainProgress
 from pymw_packager.temporary_folder import work_folder
 
 PINS = Path(__file__).with_name("tool_pins")
-SPARE_PYTHON = "3.14"  # PyMW has it for all 64-bit platforms
 # These have a wheel for each version of Python. In another one, PyYAML works without its compiled part, and
 # Sequoia needs a separate process.
-FOR_EACH_PYTHON = ("pyyaml", "pysequoia")
-_SPARE_OPTIONS = (f"--python-version={SPARE_PYTHON}", f"--abi=cp{SPARE_PYTHON.replace('.', '')}")
+SPARE_PYTHONS = {
+    "pyyaml": "3.13",  # the last one with a wheel for 32-bit Windows
+    "pysequoia": "3.14",  # PyMW has it for all 64-bit platforms
+}
 _SPARE_MARK = "for-spare-python"  # a file in the tool's folder
 
 Say = Callable[[str], None]
@@ -97,7 +98,7 @@ def load(tool: str, module: str, say: Say | None = None) -> ModuleType:
 
 
 def is_for_spare_python(tool: str) -> bool:
-    """Return whether only SPARE_PYTHON can import a tool's compiled parts."""
+    """Return whether only its spare Python can import a tool's compiled parts."""
     return (folder(tool) / _SPARE_MARK).exists()
 
 
@@ -142,13 +143,14 @@ def _install(tool: str, place: Path, say: Say) -> None:
 
 
 def _install_for_a_python(tool: str, target: Path) -> None:
-    """Install a tool for the running Python, or else for SPARE_PYTHON."""
+    """Install a tool for the running Python, or else for its spare Python."""
     try:
         _run_pip(tool, target)
     except NoWheelError:  # also for a wheel that its makers have added since, whose hash is not pinned
-        if tool not in FOR_EACH_PYTHON:
+        if tool not in SPARE_PYTHONS:
             raise
-        _run_pip(tool, target, *_SPARE_OPTIONS)
+        minor = SPARE_PYTHONS[tool]
+        _run_pip(tool, target, f"--python-version={minor}", f"--abi=cp{minor.replace('.', '')}")
         (target / _SPARE_MARK).touch()
 
 

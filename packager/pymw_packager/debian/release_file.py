@@ -79,12 +79,13 @@ def _signed_text(in_release: bytes, release: Release, say: Callable[[str], None]
 
 def _in_spare_python(key_file: Path, in_release: bytes) -> bytes:
     """Return what `signature.signed_text` does, in a Python for which Sequoia has a wheel."""
-    python = library.compiler(tools.SPARE_PYTHON)
+    minor = tools.SPARE_PYTHONS["pysequoia"]
+    python = library.compiler(minor)
     with work_folder() as work:
         (work / "InRelease").write_bytes(in_release)
         printed = subprocesses.run(
             [python, "-I", "-B", signature.__file__, tools.folder("pysequoia"), key_file, work / "InRelease"],
             MissingToolError,
-            f"Debian's signature cannot be checked in Python {tools.SPARE_PYTHON}",
+            f"Debian's signature cannot be checked in Python {minor}",
         )
     return bytes.fromhex(printed)

@@ -88,7 +88,7 @@ def test_the_user_s_tool_replaces_one_that_is_too_old_for_this_python(
 
 @pytest.mark.slow
 def test_all_other_tools_have_wheels_for_future_pythons() -> None:
-    for tool in {file.stem for file in tools.PINS.iterdir()} - set(tools.FOR_EACH_PYTHON):
+    for tool in {file.stem for file in tools.PINS.iterdir()} - set(tools.SPARE_PYTHONS):
         (installed,) = importlib.metadata.distributions(name=tool, path=[str(tools.folder(tool))])
         assert re.search(r"Tag: (py3-none|cp3\d+-abi3)-", installed.read_text("WHEEL")), tool
 
@@ -105,7 +105,7 @@ with pytest.raises(errors.FormatError, match="no valid signature"):
     release_file.verified(signed.replace(b"2050", b"2051"), releases.DEBIAN_13, print)
 sys.path = [folder for folder in sys.path if "site-packages" not in folder]  # which has PyYAML
 assert tools.load("pyyaml", "yaml").safe_load("a: [1]") == {"a": [1]}
-assert all(map(tools.is_for_spare_python, tools.FOR_EACH_PYTHON))
+assert all(map(tools.is_for_spare_python, tools.SPARE_PYTHONS))
 """
 
 
@@ -116,10 +116,10 @@ def test_tools_work_in_a_python_that_they_have_no_wheels_for(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     (tmp_path / "trixie.asc").write_text(str(SmallMirror(tmp_path).key.extract_certificate()))
-    files = [f"--requirement={tools.PINS / tool}.txt" for tool in tools.FOR_EACH_PYTHON]
-    options = ["--no-deps", f"--python-version={tools.SPARE_PYTHON}", f"--dest={tmp_path}"]
-    pip.run(["download", *options, *files], "no wheels", {"PIP_CONSTRAINT": ""})
-    library.compiler(tools.SPARE_PYTHON)
+    for tool, minor in tools.SPARE_PYTHONS.items():
+        options = ["--no-deps", f"--python-version={minor}", f"--requirement={tools.PINS / tool}.txt"]
+        pip.run(["download", *options, f"--dest={tmp_path}"], "no wheels", {"PIP_CONSTRAINT": ""})
+    library.compiler(tools.SPARE_PYTHONS["pysequoia"])
     (tmp_path / "cache/pymw").mkdir(parents=True)
     (tmp_path / "cache/pymw/pythons").symlink_to(cache.folder("pythons"))
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))

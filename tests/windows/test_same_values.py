@@ -194,6 +194,7 @@ def test_the_locale_has_its_encoding_and_is_a_doubt(project: Path, tmp_path: Pat
 
 
 # Later versions use `crealf`, which Wine lacks. In CI, tests/remote/test_platforms.py has the warning.
+@pytest.mark.python311(reason="this numpy has no wheels for the latest versions")
 @pytest.mark.parametrize("numpy", more("numpy==2.0.2", "numpy==1.26.4"))
 def test_numpy_overflows_with_a_warning(project: Path, caplog: pytest.LogCaptureFixture, numpy: str) -> None:
     with pymw.Master("boinc", project=project, packages=numpy) as master:

@@ -85,6 +85,7 @@ def test_a_layer_is_unpacked_once_and_again_if_the_server_has_changed_it(
 class TestRealPackages:
     pytestmark = only_soaking("packing a Python and numpy takes half a minute")
 
+    @pytest.mark.python311(reason="this numpy has no wheels for the latest versions")
     def test_numpy_gets_a_whole_python_in_the_place_of_a_lean_one(
         self, wine: Wine, windows_python: Path, packages: Packages
     ) -> None:

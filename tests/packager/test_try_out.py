@@ -139,7 +139,7 @@ def test_wine_s_gaps_and_a_package_that_only_came_along_are_named(
     broken, package, chroot, chroot_folder, monkeypatch
 ):
     wanted = small_wheels.make(broken.parent, "wanted", needs=["broken"])
-    package(f"--platform windows_intelx86 --package {wanted} {broken} numpy==2.2.6")
+    package(f"--platform windows_intelx86 --package {wanted} {broken} numpy")
     for name, value in as_installed(chroot, chroot_folder).items():
         monkeypatch.setenv(name, value)
     monkeypatch.setattr("tempfile.tempdir", None)

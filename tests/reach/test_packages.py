@@ -17,7 +17,12 @@ from tests.support.soak import only_soaking
 # numpy uses `crealf` from 2.1 on, which Wine's C runtime lacks. For 32-bit Windows scipy has no wheels, and
 # those of pandas are for numpy 1.
 WANTED = {"windows_x86_64": ("numpy<2.1", "scipy", "pandas"), "windows_intelx86": ("numpy<2", "pandas")}
-PLATFORMS = [platform.name for platform in pymw_platforms.all_platforms() if platform.interpreter != "none"]
+with_old_numpy = pytest.mark.python311(reason="that numpy has no wheels for the latest versions")
+PLATFORMS = [
+    pytest.param(platform.name, marks=with_old_numpy if platform.name in WANTED else ())
+    for platform in pymw_platforms.all_platforms()
+    if platform.interpreter != "none"
+]
 
 pytestmark = only_soaking("downloads much")
 

@@ -84,6 +84,7 @@ def test_the_way_of_a_mac_works_with_linux_s_client(boinc_client: None, tmp_path
     assert (not_working(archive), done.returncode) == ({}, 0)
 
 
+@pytest.mark.python311(reason="the numpy that Wine can run has no wheels for the latest versions")
 def test_in_wine_every_step_works_that_needs_no_client_and_no_sandbox(
     wheel: Path, tmp_path: Path, pytestconfig: pytest.Config
 ) -> None:

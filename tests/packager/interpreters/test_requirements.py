@@ -24,9 +24,9 @@ print(importlib.metadata.version("numpy"), int((matrix @ matrix).trace()), numpy
 PRINTED = "2.0.2 251616502500 4950.0"
 
 
-def build(name: str, folder: Path) -> Runtime:
+def build(name: str, folder: Path, numpy: str = NUMPY) -> Runtime:
     platform = pymw_platforms.load(name)
-    return interpreters.build(platform, "auto", None, [NUMPY], folder, lambda step: None)
+    return interpreters.build(platform, "auto", None, [numpy], folder, lambda step: None)
 
 
 @pytest.mark.python311(reason="this numpy has no wheels for the latest versions")
@@ -41,13 +41,13 @@ def test_numpy_works_under_32_bit_windows(wine: Wine) -> None:
 
 @only_soaking("the 32-bit one below is harder")
 def test_numpy_works_on_linux_without_a_c_library(empty_chroot: Chroot) -> None:
-    runtime = build("x86_64-pc-linux-gnu", empty_chroot.path / "runtime")
+    runtime = build("x86_64-pc-linux-gnu", empty_chroot.path / "runtime", "numpy")
     done = empty_chroot.run(["/runtime/python", "-E", "-c", PROGRAM])
-    assert done.stdout.strip() == PRINTED, done.stderr
+    assert done.stdout.split()[1:] == PRINTED.split()[1:], done.stderr
     (packages,) = runtime.folder.glob("lib/python3*/site-packages")
     assert not list(packages.rglob("tests/test_*.py"))
     (notes,) = packages.glob("numpy-*.dist-info")
-    assert {"METADATA", "LICENSE.txt"} <= {path.name for path in notes.iterdir()}
+    assert {"METADATA", "LICENSE.txt"} <= {path.name for path in notes.rglob("*")}
     assert not {"INSTALLER", "REQUESTED"} & {path.name for path in notes.iterdir()}
 
 

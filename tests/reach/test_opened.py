@@ -22,6 +22,8 @@ def python(tmp_path_factory: pytest.TempPathFactory) -> Path:
     venv.create(folder)
     (site,) = folder.glob("lib/python*/site-packages")
     (site / "more.pth").write_text(f"import site; site.addsitedir({sysconfig.get_path('purelib')!r})\n")
+    # rasterio loads the system's expat, which may be too old for a Python that brings its own.
+    (site / "expat.pth").write_text("import pyexpat\n")
     made = folder / "bin" / "python"
     subprocess.run([sys.executable, "-m", "pip", "--python", made, "install", "-q", *PACKAGES], check=True)
     return made

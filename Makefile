@@ -97,6 +97,9 @@ reach:
 machines:
 	@scripts/setup machines
 	PYMW_MACHINES=1 $(run) pytest $(side_by_side) -n 2 $(times) -o testpaths=tests/machines --reach=docs/contributors/reach.md $(ARGS)
+ifndef ARGS
+	PYMW_MACHINES=1 $(MAKE) test-python311 ARGS="--reach=docs/contributors/reach.md tests/machines"
+endif
 
 release-check: equal-wheels endurance compare machines beyond-ci
 

@@ -107,6 +107,7 @@ def test_another_programs_leak_kills_only_that_program(pentium: Machine, lab: La
         assert Outcome.CLIENT_ERROR not in {line.outcome for line in books.lines(lab.project)}
 
 
+@pytest.mark.python311(reason="a pickled function goes to 32-bit Linux, which has only Debian's Pythons")
 def test_the_refusal_of_numpy_leads_to_a_value(projects: Projects, tmp_path: Path, reached: Reached) -> None:
     (tmp_path / "program.py").write_text(PROGRAM)
     with (

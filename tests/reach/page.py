@@ -71,47 +71,8 @@ FIELDS = """\
 These are widely used scientific packages. The packages in each row were built into one Python for
 x86_64-pc-linux-gnu, and were then imported on a system that has nothing but a Linux kernel.
 """
-# Written by hand: the tests of tests/stock that need a real server do not record their results.
-SERVERS = """\
-## Stock BOINC servers
-
-[These tests of a real server](testing.md) ran on servers that were compiled from BOINC's sources, with
-Apache, PHP 8.2 and MariaDB. A 64-bit and a 32-bit Linux client were attached, or only the first for `--cores`
-and `--gpu`. BOINC's example application got work on the same project.
-
-Each cell names the last release of PyMW that was tried on that server, and each trial worked. An empty cell
-was not tried.
-
-| what was tried | BOINC 1.2.1 | BOINC 1.4.7 | BOINC 1.6.2 | commit `c5c6cb79` |
-| --- | --- | --- | --- | --- |
-| `monte_pi.py` runs, and `pymw_setup --check` finds no fault | 1.2.0 | 1.2.0 | 2.0.0 | 1.2.0 |
-| a task brings numpy, by directory and by URL | 1.2.0 | 1.2.0 | 1.11.0 | 1.2.0 |
-| two programs use different versions of numpy at once | 1.2.0 | 1.2.0 | 1.11.0 | 1.2.0 |
-| each client gets the packages for its platform | 1.2.0 | 1.2.0 | 2.0.0 | 1.2.0 |
-| 300 tasks that fit no computer delay no others | 1.2.0 | 1.2.0 | 1.11.0 | 1.2.0 |
-| PyMW reports a full feeder, and cancelling frees it | 1.2.0 | 1.2.0 | 1.11.0 | 1.2.0 |
-| PyMW reports a failing scheduler and a lost plan class | 1.2.0 | 1.2.0 | 1.11.0 | 1.2.0 |
-| two platforms check a task that needs packages | | 1.2.0 | 1.11.0 | 1.2.0 |
-| packages with `--cores`, messages and a restarted run | | 1.2.0 | 1.11.0 | 1.2.0 |
-| packages with `--gpu`, on a GPU that software simulates | | 1.2.0 | 1.11.0 | 1.2.0 |
-| an upgrade while tasks are unfinished | | 1.2.0 | 2.0.0 | 1.2.0 |
-| by directory and URL: values, exceptions, a quorum, a task that always dies, cancelling | | | 2.0.0 | |
-| by directory and URL: a program is killed or leaves, and finds its jobs again | | | 2.0.0 | |
-| a new app version takes over from the old one | | | 2.0.0 | |
-| by directory and URL: `pymw collect` saves values, errors and files | | | 2.0.0 | |
-| an outdated server refuses jobs, and an outdated app version gets none | | | 2.0.0 | |
-| an upgrade keeps its packages; the code signing key is offline | | | 1.11.0 | |
-| the remedy for a transitioner that exits with "Duplicate entry" | | | 1.11.0 | |
-| old batches are deleted, and a crashing `db_purge` recovers; `--check` behind `mod_cgid` | | | 1.11.0 | |
-| agreement within a tolerance | | | 1.11.0 | |
-| the wasi runtime with a quorum | | | 1.11.0 | |
-| large data; turns between two programs with packages | | | 1.4.0 | |
-| an upgrade repairs a scheduler that crashes on the variants of PyMW 1.1.0 | | | 1.2.0 | |
-
-Release 1.2.1 was written for PHP 7, and cannot send results by URL without the function
-`get_magic_quotes_gpc`, which PHP 8 lacks. For these tests, PHP was given that function. PHP 7 itself was
-not tried.
-"""
+# The page's last section is edited by hand: the tests that need a real server do not record their results.
+SERVERS_HEADING = "## Stock BOINC servers"
 # Each table: its heading, what it is about, and its columns.
 TABLES = {
     "systems": ("The whole way on one computer", SYSTEMS, ("system", "client", "tried", "result")),
@@ -151,7 +112,8 @@ def render(seen: dict[str, Row]) -> str:
         lines += [_line(columns), _line(["---"] * len(columns))]
         lines += sorted(_line([row.get(column.replace(" ", "_"), "") for column in columns]) for row in rows)
         lines += [""]
-    return "\n".join([*lines, SERVERS])
+    previous = PAGE.read_text(encoding="utf-8")
+    return "\n".join([*lines, previous[previous.index(SERVERS_HEADING) :]])
 
 
 def _line(cells: object) -> str:

@@ -82,3 +82,9 @@ def test_reach_md_denies_a_real_system_until_a_step_has_run_there(system, denial
     rows = json.loads(page.SEEN.read_text(encoding="utf-8")).values()
     has_run = any(row.get("system", "").startswith(system) for row in rows)
     assert (denial in page.PAGE.read_text(encoding="utf-8")) != has_run
+
+
+def test_reach_md_is_rewritten_without_a_loss() -> None:
+    """Otherwise `--reach` would undo what was edited only in the page."""
+    seen = json.loads(page.SEEN.read_text(encoding="utf-8"))
+    assert page.render(seen) == page.PAGE.read_text(encoding="utf-8")

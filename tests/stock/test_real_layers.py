@@ -55,7 +55,8 @@ def test_each_platform_gets_its_own_layers(server: RealServer, fitter: list[str]
     """
     sizes = defaultdict[str | None, set[tuple[int, int]]](set)  # by computer
     end = time.monotonic() + LONG
-    with pymw.Master("boinc", project=server.home.folder, packages=fitter) as master:
+    # Portable, because 32-bit Linux has only Debian's Pythons.
+    with pymw.Master("boinc", project=server.home.folder, packages=fitter, portable=True) as master:
         while len(sizes) < 2:
             assert time.monotonic() < end, f"only one computer gets jobs: {sizes}"
             for future in [master.submit(word_sizes) for _ in range(16)]:
@@ -88,10 +89,10 @@ def test_two_programs_have_different_versions_of_numpy_at_once(server: RealServe
     path = tmp_path / "program.py"
     path.write_text(VERSION_OF_NUMPY)
     with (
-        started(path, server.home.folder, "1.26.4") as one,
-        started(path, server.home.master_url, "2.2.6") as other,
+        started(path, server.home.folder, "2.3.5") as one,
+        started(path, server.home.master_url, "2.4.6") as other,
     ):
-        assert (output_of(one), output_of(other)) == ("1.26.4", "2.2.6")
+        assert (output_of(one), output_of(other)) == ("2.3.5", "2.4.6")
 
 
 def test_tasks_with_layers_that_fit_no_computer_delay_no_others(
@@ -107,7 +108,8 @@ def test_tasks_with_layers_that_fit_no_computer_delay_no_others(
 
 def test_a_full_feeder_is_noticed_and_cancelling_frees_it(server: RealServer) -> None:
     with (
-        pymw.Master("boinc", project=server.home.master_url) as clogging,
+        # Otherwise its jobs wait outside the feeder if an app version has another Python than this program.
+        pymw.Master("boinc", project=server.home.master_url, environment=False) as clogging,
         pymw.Master("boinc", project=server.home.master_url) as master,
     ):
         # Jobs with much memory would wait outside the feeder, for a 64-bit platform.

@@ -13,7 +13,7 @@ import pytest
 from pymw.interfaces.boinc import BOINCInterface
 
 from tests.gpu import devices
-from tests.stock.fitter import nearly_one, report_and_wait, with_variable
+from tests.stock.fitter import has_the_right_wheel, nearly_one, report_and_wait, with_variable, word_sizes
 from tests.stock.real_conformance import needs_server, nothing_stays
 from tests.stock.real_neighbour import LONG, example_application, opened, output_of, started
 from tests.stock.real_server import RealServer
@@ -62,6 +62,8 @@ def test_a_quorum_agrees_across_platforms_though_the_second_comes_late(
     server.start_clients(1)
     by_folder, by_url = BOINCInterface(server.home.folder), BOINCInterface(server.home.master_url)
     options = {"packages": fitter, "agreement": pymw.Close(1e-9)}
+    # 32-bit Linux has only Debian's Pythons.
+    options |= {"portable": True, "dep_funcs": (has_the_right_wheel, word_sizes)}
     with (
         example_application(server),
         pymw.Master(by_folder, **options) as local,

@@ -7,6 +7,7 @@ import shlex
 import shutil
 import subprocess
 import sys
+import sysconfig
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -23,7 +24,6 @@ from tests.stock.real_server import RealServer, environment_of
 pytestmark = [*needs_server, pytest.mark.timeout(3 * LONG)]
 
 WITHOUT_RECORDS = "d348ceeb"  # 1.5.0, the last release that did not record its options
-PYTHON = "{}.{}".format(*sys.version_info)  # 32-bit Linux gets only the version that Debian has
 
 
 @pytest.fixture
@@ -45,6 +45,12 @@ def offline_key(server: RealServer, tmp_path: Path) -> Iterator[Path]:
 def newest(server: RealServer) -> Path:
     """Return the folder of the app version that volunteers with Linux get."""
     return read_installation(server.home, server.database).newest_folder(server.home)
+
+
+def python_of_debian() -> str:
+    """Return the minor version of this system's Python, the only one that 1.5.0 builds for 32-bit Linux."""
+    command = ["/usr/bin/python3", "-c", "import sysconfig; print(sysconfig.get_python_version())"]
+    return subprocess.check_output(command, text=True).strip()
 
 
 def version_of_the_application() -> str:
@@ -106,19 +112,21 @@ def test_signatures_of_another_key_are_not_published(
 
 def test_an_upgrade_keeps_the_python_and_its_packages(server: RealServer, tmp_path: Path) -> None:
     """It begins with a release that did not record them."""
-    options = "--python-version", PYTHON, "--lean", "--package", "six"
+    python = python_of_debian()
+    options = "--python-version", python, "--lean", "--package", "six"
     server.install("--quorum", 1, *options, release=environment_of(WITHOUT_RECORDS, tmp_path))
     server.start_clients(1)
 
     def check_a_task() -> None:
-        with pymw.Master("boinc", project=server.home.folder, environment=False) as master:
+        with pymw.Master("boinc", project=server.home.folder, environment=False, portable=True) as master:
             futures = master.submit(python_of_the_task), master.submit(version_of_the_application)
             values = [future.result(LONG) for future in futures]
-        assert values == [(PYTHON, "six", True), newest(server).parent.name]
+        assert values == [(python, "six", True), newest(server).parent.name]
 
     (named,) = re.findall("looks like `(.+?)`", server.refusal("--upgrade"))
-    assert re.fullmatch(r"--lean --package '?six==[\d.]+'?", named)
-    server.setup("--upgrade", "--python-version", PYTHON, *shlex.split(named))
-    assert f"--python-version {PYTHON} --package six==" in server.setup("--upgrade").replace("'", "")
+    version = "" if python == sysconfig.get_python_version() else f"--python-version {python} "
+    assert re.fullmatch(rf"{version}--lean --package '?six==[\d.]+'?", named)
+    server.setup("--upgrade", "--python-version", python, *shlex.split(named))
+    assert f"--python-version {python} --package six==" in server.setup("--upgrade").replace("'", "")
     check_a_task()
     server.setup("--upgrade", "--forget-options", *server.options)

@@ -35,6 +35,7 @@ with open("serve.log", "wb") as log:
 pytestmark = [*parts.needs(parts.WINDOWS_CLIENT), pytest.mark.timeout(SECONDS + 600)]
 
 
+@pytest.mark.python311(reason="this numpy has no wheels for the latest versions")
 def test_the_readmes_program_runs_on_a_volunteers_windows(
     boinc_client: None, wheel: Path, reached: Reached
 ) -> None:

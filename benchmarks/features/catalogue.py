@@ -167,10 +167,12 @@ def _with_runs() -> Iterator[Feature]:
     csv = table._replace(body=f'{table.body}\ntable.to_csv("results.csv")')
     json = table._replace(body=f'{table.body}\ntable.to_json("results.jsonl", orient="records", lines=True)')
     to_pandas = """python -c 'import pymw; assert len(pymw.load_run("sweep").to_pandas())'"""
+    # A release that writes JSON into this file lacks the feature.
+    to_csv = "pymw export sweep --output results.csv; head -1 results.csv | grep -qv '^{'"
     for name, command, peer, goals in (
         ("run-again", "python program.py", reading, sizes),
         ("to-pandas", to_pandas, table, {20: None, 20_000: 0.5}),
-        ("pymw-export-csv", "pymw export sweep --output results.csv", csv, sizes),
+        ("pymw-export-csv", to_csv, csv, sizes),
         ("pymw-export-json", "pymw export sweep --output results.jsonl", json, sizes),
         ("pymw-status", "pymw status sweep", reading, sizes),
         ("pymw-runs", "pymw runs", reading, {20: None}),

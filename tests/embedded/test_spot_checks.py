@@ -61,7 +61,8 @@ def total(n):
 
 messages = []
 logging.getLogger("pymw").addFilter(lambda record: messages.append(record.getMessage()) or True)
-with pymw.Master("boinc", project=sys.argv[1], spot_check=True, environment=False) as master:
+options = {"environment": False, "platforms": ["32-bit", "64-bit"]}  # or numpy's calls would avoid 32 bits
+with pymw.Master("boinc", project=sys.argv[1], spot_check=True, **options) as master:
     while not any("differs on" in message for message in messages):
         list(master.map(globals()[sys.argv[2]], range(300)))
 """

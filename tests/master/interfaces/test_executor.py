@@ -208,6 +208,26 @@ def test_tasks_in_threads_of_one_process_have_their_own_files(tmp_path: Path) ->
     assert Path.cwd() == before
 
 
+def look_in_a_thread(module: str) -> None:
+    source = "import os\ndef look(): os.path.exists('settings.json') and print('found')"
+    exec(source, names := {"__name__": module})
+    with ThreadPoolExecutor(1) as thread:
+        thread.submit(names["look"]).result()
+
+
+@pytest.mark.parametrize(("module", "counts"), [("pymw.interfaces.pool.call", False), ("__main__", True)])
+def test_pymw_s_lookups_in_other_threads_are_not_those_of_a_task(
+    module: str, counts: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    Path("settings.json").touch()
+    with ThreadsOfOthers() as threads, pymw.Master(ExecutorInterface(threads, 4), outputs="*.txt") as master:
+        many = master.for_many_calls()
+        monkeypatch.setattr(here, "_masters", {})
+        error = many.submit(look_in_a_thread, module).exception(SOON)
+    assert isinstance(error, pymw.DoubtError) if counts else error is None
+
+
 def report_and_wait(signal: Path) -> None:
     pymw_worker.progress(0.5)
     while not signal.exists():

@@ -21,6 +21,11 @@ import sys
 from pymw_worker import names, text
 from pymw_worker.files import evidence, import_writes, lookup_purpose, withheld
 
+try:
+    from _thread import get_ident  # novm
+except ImportError:
+    from thread import get_ident  # novm
+
 MISSED = "pymw: not in the task's folder: "  # begins a line with a path that the task has not found
 MISMATCH = "pymw: the value has a path of this computer\n"  # a whole line
 LINE = "pymw: file: "  # begins a line with one of the following kinds, a number and a path
@@ -179,6 +184,7 @@ class Watch(object):
         # A volunteer's worker may give the task a link as its home, and Hugging Face's library resolves that.
         self._user_homes = user_home and [user_home, slashed(os.path.realpath(user_home))]
         self.is_ending = False
+        self._thread = get_ident()  # of the call
         self._listdir, self._lstat, self._open = os.listdir, os.lstat, os.open
         self._withheld = withheld.Lists(folder)
         self.evidence = evidence.Evidence(lambda name: _state(self._lstat, self._place(name)))
@@ -194,6 +200,7 @@ class Watch(object):
     def begin(self):
         """Note the state of the folder, when the call has all its inputs."""
         self._before, self._counts_of_inputs = self._states(), {}
+        self._thread = get_ident()
         self.evidence.begin()
         import_writes.begin(self._before)
 
@@ -209,6 +216,8 @@ class Watch(object):
         use, name = _USES.get(function) or use_of_open(function, mode), self._name(path)
         if use is None or name is None or (error is not None and error not in _NOT_FOUND):
             return
+        if self._is_from_other_task():
+            return
         if _is_from_worker():
             if use == _REMOVE:  # a command removes its inputs before the call ends
                 self._before.pop(name, None)
@@ -223,6 +232,15 @@ class Watch(object):
         if use in (_READ, _ASK, _LIST, UPDATED) and (is_missed or use == _LIST or is_absolute(name)):
             self._check_withheld(use, name)
         self._note_evidence(use, function, name, mode, error is None, is_new)
+
+    def _is_from_other_task(self):
+        """Return whether PyMW uses a file in another thread, as Dask's workers run one for each task.
+
+        The threads that the call itself starts have no frame of the package `pymw`.
+        """
+        if get_ident() == self._thread:
+            return False
+        return bool([True for module, _ in _callers() if module.startswith("pymw.")])
 
     def _note_evidence(self, use, function, name, mode, is_found, is_new):
         """Note a use that may fail the task."""
@@ -346,6 +364,8 @@ class Watch(object):
 
     def glob(self, pattern):
         """Note a search with a pattern."""
+        if self._is_from_other_task():
+            return
         self._has_searched = True
         name = self._name(pattern)
         if name and not name.startswith("~/") and not is_absolute(name):

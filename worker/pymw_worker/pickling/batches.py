@@ -15,27 +15,23 @@ def may_end_differently(container):
     return len(container) >= _SIZE and (rest == 1 or (rest == 0 and type(container) is dict))
 
 
-def write_items(container, write, save):
-    """Write the opcodes that fill an empty list or dictionary. `save` writes an item, a key or a value."""
+def write_items(container, write, save_all):
+    """Write the opcodes that fill an empty list or dictionary. `save_all` writes a list of values in turn."""
     if type(container) is dict:
-        entries = list(container.items())
+        values = [value for entry in container.items() for value in entry]
+        step = 2 * _SIZE
         add_one, add_several = pickle.SETITEM, pickle.SETITEMS
-        end = len(entries) + 1  # an empty batch follows a full last one
+        end = len(values) + 1  # an empty batch follows a full last one
     else:
-        entries = list(zip(container))
+        values = list(container)
+        step = _SIZE
         add_one, add_several = pickle.APPEND, pickle.APPENDS
-        end = len(entries)
-    if len(entries) == 1:
-        _save_entries(entries, save)
+        end = len(values)
+    if len(container) == 1:
+        save_all(values)
         write(add_one)
-    elif entries:
-        for start in range(0, end, _SIZE):
+    elif values:
+        for start in range(0, end, step):
             write(pickle.MARK)
-            _save_entries(entries[start : start + _SIZE], save)
+            save_all(values[start : start + step])
             write(add_several)
-
-
-def _save_entries(entries, save):
-    for entry in entries:
-        for value in entry:
-            save(value)

@@ -53,15 +53,18 @@ class _Writer(object):
         if type(value) is tuple:
             is_short = len(value) < len(_SHORT_TUPLES)
             self._write("" if is_short else pickle.MARK)
-            for item in value:
-                self.save(item)
+            self._save_all(value)
             self._write(_SHORT_TUPLES[len(value)] if is_short else pickle.TUPLE)
             return
         if id(value) in self._mutable:
             raise _NotPlain()
         self._mutable.add(id(value))
         self._write(pickle.EMPTY_LIST if type(value) is list else pickle.EMPTY_DICT)
-        batches.write_items(value, self._write, self.save)
+        batches.write_items(value, self._write, self._save_all)
+
+    def _save_all(self, values):
+        for value in values:
+            self.save(value)
 
 
 def _atom(value):

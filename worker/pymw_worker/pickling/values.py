@@ -57,6 +57,7 @@ _IMMUTABLE = dict.fromkeys(state_comparison.ATOMS + (tuple,))
 _SETS = {set: 1, frozenset: 1}
 # The containers for which this Python's pickler in C may write other batches than canonical pickles have.
 _BATCHED = {list: 1, dict: 1} if sys.version_info >= (3, 15) else {}
+_WORTH_A_PICKLER = 50  # values
 _NAMED = (type, types.FunctionType)
 _HEAP_TYPE = 1 << 9  # Py_TPFLAGS_HEAPTYPE: a class that Python code has defined
 _TUPLE_MAKERS = ("collections", "typing")  # the modules whose methods any class of named tuples may have
@@ -219,7 +220,18 @@ class _BatchingPickler(_OrderingPickler):
 
     def save_container(self, obj):
         self.write(pickle.EMPTY_LIST if type(obj) is list else pickle.EMPTY_DICT)
-        batches.write_items(obj, self.write, self.save)
+        batches.write_items(obj, self.write, self.save_all)
+
+    def save_all(self, values):
+        """Write values in turn. The pickler in C is several times as fast, if it writes the same."""
+        if len(values) >= _WORTH_A_PICKLER:
+            survey = _Survey(self.forms, None)
+            data = _pickled(_fast_pickler, tuple(values), survey, self.forms, True)
+            if not (survey.met_twice or survey.has_sets or survey.has_other_batches):
+                self.write(data[3:-2])  # without PROTO, its number and MARK, and without TUPLE and STOP
+                return
+        for value in values:
+            self.save(value)
 
     dispatch[list] = save_container
     dispatch[dict] = save_container

@@ -173,17 +173,19 @@ class Watch(object):
         homes: The program's current folder, with and without links in its path.
         user_home: The task's home folder; None if it is not worth watching.
         ours: The folders of the worker, of Python and of the BOINC client.
+        is_alone: Whether the process runs no other task meanwhile.
 
     Attributes:
         evidence: Has what may fail the task.
         is_ending: Whether the call has returned. Exit handlers run then, and cannot remove an output.
     """
 
-    def __init__(self, folder, homes, user_home, ours):
+    def __init__(self, folder, homes, user_home, ours, is_alone=True):
         self._folder, self._homes, self._user_home, self._ours = folder, homes, user_home, ours
         # A volunteer's worker may give the task a link as its home, and Hugging Face's library resolves that.
         self._user_homes = user_home and [user_home, slashed(os.path.realpath(user_home))]
         self.is_ending = False
+        self._is_alone = is_alone
         self._thread = get_ident()  # of the call
         self._listdir, self._lstat, self._open = os.listdir, os.lstat, os.open
         self._withheld = withheld.Lists(folder)
@@ -236,9 +238,9 @@ class Watch(object):
     def _is_from_other_task(self):
         """Return whether PyMW uses a file in another thread, as Dask's workers run one for each task.
 
-        The threads that the call itself starts have no frame of the package `pymw`.
+        A thread that the call starts has no frame of the package `pymw`, unless the call itself uses PyMW.
         """
-        if get_ident() == self._thread:
+        if self._is_alone or get_ident() == self._thread:
             return False
         return bool([True for module, _ in _callers() if module.startswith("pymw.")])
 

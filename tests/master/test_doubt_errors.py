@@ -218,6 +218,38 @@ def test_left_files_raise_until_the_option_outputs_says_what_they_are(tmp_path, 
 
 
 @pytest.mark.slow
+def test_the_advice_for_a_map_s_scratch_files_gives_each_call_its_own(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    call = script("def call(n): print(n, file=open('trace', 'a'), flush=True); return open('trace').read()")
+    with pymw.Master("generic") as master:
+        with pytest.raises(pymw.DoubtError, match="outputs=False, and also fresh=True"):
+            list(master.map(call, range(8)))
+        advised = master.options(outputs=False, fresh=True)
+        assert list(advised.map(call, range(8))) == [f"{n}\n" for n in range(8)]
+
+
+NESTED = """
+import os, pymw
+from concurrent.futures import ThreadPoolExecutor
+def look(name): return os.path.exists(name + ".cfg")
+def call(name):
+    with ThreadPoolExecutor(1) as threads, pymw.Master(threads) as inner:
+        return inner.submit(look, name).result()
+with pymw.Master("generic") as master:
+    master.submit(call, "a").result()
+"""
+
+
+@pytest.mark.slow
+def test_a_lookup_counts_in_a_thread_that_a_call_runs_through_pymw(tmp_path):
+    (tmp_path / "a.cfg").touch()
+    (tmp_path / "main.py").write_text(NESTED)
+    command = [sys.executable, "main.py"]
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=SOON, check=False)
+    assert "DoubtError: call has looked in vain for a.cfg" in done.stderr
+
+
+@pytest.mark.slow
 def test_a_run_remembers_which_calls_of_a_chunk_have_raised(tmp_path):
     outcomes_of_starts = []
     for _ in range(2):

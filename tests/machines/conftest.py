@@ -17,5 +17,6 @@ def projects(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Projects]:
 
 
 @pytest.fixture(scope="session")
-def environment_disk(wheel: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
-    return scientist.environment_disk(wheel, tmp_path_factory.mktemp("environment"))
+def environment_disk(wheel: Path, find_python, tmp_path_factory: pytest.TempPathFactory) -> Path:
+    python = find_python(scientist.VERSION)
+    return scientist.environment_disk(wheel, tmp_path_factory.mktemp("environment"), python)

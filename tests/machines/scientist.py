@@ -9,16 +9,21 @@ from tests.machines.machine import SECONDS, Machine
 ROOT = Path(__file__).parents[2]
 ENVIRONMENT = "/opt/pymw"
 PYTHON = f"{ENVIRONMENT}/bin/python"
-_VERSION = "3.11"  # of Debian 12's Python
+VERSION = "3.11"  # of Debian 12's Python
 
 
-def environment_disk(wheel: Path, folder: Path) -> Path:
-    """Return a disk with a virtual environment that has the wheel. Inside a guest, pip would take minutes."""
+def environment_disk(wheel: Path, folder: Path, python: Path) -> Path:
+    """Return a disk with a virtual environment that has the wheel. Inside a guest, pip would take minutes.
+
+    `python` has the guest's version, and compiles the modules: each process there would do that again.
+    """
     environment = folder / "environment"
     pip = [sys.executable, "-m", "pip", "install", "--quiet", "--disable-pip-version-check", "--no-deps"]
-    pip += ["--python-version", _VERSION, "--target", environment / f"lib/python{_VERSION}/site-packages"]
+    packages = environment / f"lib/python{VERSION}/site-packages"
+    pip += ["--no-compile", "--python-version", VERSION, "--target", packages]
     subprocess.run([*pip, wheel], check=True, timeout=SECONDS)
     subprocess.run([*pip, "--requirement", ROOT / "requirements-demo.lock"], check=True, timeout=SECONDS)
+    subprocess.run([python, "-m", "compileall", "-q", packages], check=True, timeout=SECONDS)
     (environment / "pyvenv.cfg").write_text("home = /usr/bin\ninclude-system-site-packages = false\n")
     (environment / "bin").mkdir()
     (environment / "bin/python").symlink_to("/usr/bin/python3")

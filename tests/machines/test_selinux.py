@@ -45,7 +45,7 @@ def test_jobs_leave_their_slots_to_the_client(machine: Machine, lab: Lab, reache
     machine.run(f"cd {DATA}/slots && mkdir 0 && ln -s nowhere 0/pymw_state && chown -hR boinc: 0")
 
     with attached(machine, lab):
-        with pymw.Master("boinc", project=lab.project.folder, portable=True) as master:
+        with pymw.Master("boinc", project=lab.project.folder, portable=True, outputs=False) as master:
             # The client starts the first task, and later ones are guests of its stay.
             for submitter in (master, master, master.options(keep_process=True)):
                 future = submitter.submit(tasks.ordinary)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import itertools
+import os
 import random
 import shutil
 import time
@@ -52,9 +53,9 @@ def test_a_task_moves_between_windows_and_linux(windows: Program, home: Path, na
     """The task is stopped at random moments, and continues on the other system."""
     linux = Program([str(wasi.program())])
     arguments = (f"/programs/{name}", rounds)
-    began = time.monotonic()
+    before = os.times().children_user  # unlike the clock, it does not grow with a passing load
     status, expected, complaints = start(linux, home, *arguments).end()
-    took = time.monotonic() - began
+    took = os.times().children_user - before
     assert (status, complaints) == (0, "")
     expected_files = files(home / "work")
     shutil.rmtree(home / "work")

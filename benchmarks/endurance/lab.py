@@ -102,6 +102,8 @@ class Lab:
         after = self._processor_seconds()
         times = {name: (after[name] - before[name]) / calls for name in after}
         shutil.rmtree(run)  # its values are the scientist's own
+        if is_killed:  # the project keeps a run's uncollected values until its owner does this
+            _project_command("remove", str(self._project.lab), "--batch", run.name)
         if script is not None:
             script.terminate()
             script.wait(PATIENCE)

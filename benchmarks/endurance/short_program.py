@@ -22,8 +22,7 @@ def versioned(number):
 if __name__ == "__main__":
     directory, run, version, ending = sys.argv[1:]
     if ending == "killed":
-        # The kill comes before the project has heard of any collected job. If chance decided how many jobs
-        # stay for a year, their level count could seem to grow.
+        # The kill comes before the project has heard of any collected job, so its owner has some to remove.
         CollectedJobs.release = lambda *_: []
     with pymw.Master("boinc", project=directory, run=run, packages=["endurance_model"]) as master:
         futures = [master.submit(versioned, number) for number in range(CALLS)]

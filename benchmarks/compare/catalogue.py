@@ -35,18 +35,16 @@ class NeededCost(NamedTuple):
     """A cost that a right value or a safe file needs.
 
     Attributes:
-        since: The first release that has it. Nothing may become dearer than in that or a later one.
+        since: The first release that has it. The program must not become dearer than that or a later one.
     """
 
     since: str
     reason: str
 
 
-# By the name of a program, or of a feature in benchmarks/features.
 NEEDED_COSTS = {
     "checkpoints_with_files": NeededCost(
         "1.9.0", "any of the task's files may have changed, and must be synced"
     ),
     "run_with_files": NeededCost("1.9.0", "each file must be on the disk before the run counts its call"),
-    "run-reading": NeededCost("2.0.0", "the run hashes each file that a call reads, to notice a change"),
 }

@@ -1,13 +1,10 @@
 """`make compare` fails for the reasons that it states, and for no others."""
 
-from types import SimpleNamespace
-
 import pytest
 
 from benchmarks.compare import catalogue
 from benchmarks.compare.measuring import RIGHT, STOPPED, WRONG, Cost
 from benchmarks.compare.verdicts import Costs, faults
-from benchmarks.features.__main__ import Row, failures_of_costs
 from benchmarks.features.catalogue import FEATURES
 
 USUAL = Cost(RIGHT, 2.0, 100.0)
@@ -30,19 +27,8 @@ def test_what_fails_at_the_larger_size(ours, release, is_cost_needed, expected):
     assert faults(Costs([USUAL, ours], [USUAL, release]), is_cost_needed) == expected
 
 
-def test_the_catalogue_names_only_programs_and_features_that_exist():
-    assert set(catalogue.ON_CLIENT) <= set(catalogue.PROGRAMS)
-    assert set(catalogue.NEEDED_COSTS) <= {*catalogue.PROGRAMS, *(feature.name for feature in FEATURES)}
-
-
-@pytest.mark.parametrize(
-    ("name", "has_needed_cost", "fails"),
-    [("run-reading:5000", False, False), ("run-reading:5000", True, True), ("run:20", False, True)],
-)
-def test_a_feature_may_be_dearer_only_than_a_release_without_its_needed_cost(name, has_needed_cost, fails):
-    release = SimpleNamespace(title="the release", is_before=lambda since: not has_needed_cost)
-    row = Row(name, ours=1.6, peer="a pool", theirs=1.0, goal="-", in_release=1.0)
-    assert bool(list(failures_of_costs([row], release))) == fails
+def test_the_catalogue_names_only_programs_that_exist():
+    assert {*catalogue.ON_CLIENT, *catalogue.NEEDED_COSTS} <= set(catalogue.PROGRAMS)
 
 
 def test_each_feature_has_its_own_name_and_two_different_programs_that_compile():

@@ -58,8 +58,10 @@ _MAX_VISITED = 100_000  # entries of folders for all of these
 _MAX_LACKING = 100
 _MAX_REMEMBERED = 20  # paths that one listing has lacked
 _NAME_OF_FILE = re.compile(r"[\w ./*?+-]{1,200}")
-_IF_SCRATCH = ". If you don't need them, set outputs=False"
-_IF_GROUPED = ", and also fresh=True if a call must not find the files of other calls"
+_IF_SCRATCH = (
+    ". If you don't need them, set outputs=False, "
+    "and also fresh=True if a call must not find the files of other calls"
+)
 _IN_VAIN = "has looked in vain for", "which this computer has"
 _DID_NOT_COME_BACK = (
     ", which did not come back: a task's files must fit into the option disk=, be "
@@ -177,8 +179,7 @@ class Differences:
         written = list(dict.fromkeys([*report.written, *report.of_kind(evidence.LEFT)]))
         left = _left_behind(written, _wanted(task, end, written), needed)
         if left := _without_touched(task, report, lost_work.among(left, incidental)):
-            advice = _IF_SCRATCH + _IF_GROUPED if task.work.map_name else _IF_SCRATCH
-            yield sentence(wrote, left, self._about_left(task, report, left)) + advice
+            yield sentence(wrote, left, self._about_left(task, report, left)) + _IF_SCRATCH
         if unsent := lost_work.among(list(report.of_kind(file_watch.UNSENT)), incidental):
             yield sentence(wrote, unsent, _DID_NOT_COME_BACK)
 

@@ -57,7 +57,7 @@ _IMMUTABLE = dict.fromkeys(state_comparison.ATOMS + (tuple,))
 _SETS = {set: 1, frozenset: 1}
 # The containers for which this Python's pickler in C may write other batches than canonical pickles have.
 _BATCHED = {list: 1, dict: 1} if sys.version_info >= (3, 15) else {}
-_WORTH_A_PICKLER = 50  # values
+_WORTH_A_PICKLER = 50  # values; it must be over three, because a shorter tuple has no MARK
 _NAMED = (type, types.FunctionType)
 _HEAP_TYPE = 1 << 9  # Py_TPFLAGS_HEAPTYPE: a class that Python code has defined
 _TUPLE_MAKERS = ("collections", "typing")  # the modules whose methods any class of named tuples may have

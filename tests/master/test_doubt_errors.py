@@ -229,22 +229,24 @@ def test_the_advice_for_a_map_s_scratch_files_gives_each_call_its_own(tmp_path, 
 
 
 NESTED = """
-import os, pymw
+import os, sys, pymw
 from concurrent.futures import ThreadPoolExecutor
 def look(name): return os.path.exists(name + ".cfg")
 def call(name):
     with ThreadPoolExecutor(1) as threads, pymw.Master(threads) as inner:
         return inner.submit(look, name).result()
-with pymw.Master("generic") as master:
+with pymw.Master(sys.argv[1], max_workers=1, files=["sent.txt"]) as master:
     master.submit(call, "a").result()
 """
 
 
 @pytest.mark.slow
-def test_a_lookup_counts_in_a_thread_that_a_call_runs_through_pymw(tmp_path):
+@pytest.mark.parametrize("interface", ["multicore", "generic"])
+def test_a_lookup_counts_in_a_thread_that_a_call_runs_through_pymw(tmp_path, interface):
     (tmp_path / "a.cfg").touch()
+    (tmp_path / "sent.txt").touch()
     (tmp_path / "main.py").write_text(NESTED)
-    command = [sys.executable, "main.py"]
+    command = [sys.executable, "main.py", interface]
     done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=SOON, check=False)
     assert "DoubtError: call has looked in vain for a.cfg" in done.stderr
 

@@ -62,6 +62,7 @@ _USES.update({"lexists": _ASK, "lstat": _ASK, "access": _ASK})
 _USES.update({"listdir": _LIST, "scandir": _LIST, "remove": _REMOVE, "unlink": _REMOVE, "rmdir": _REMOVE})
 # These only pass on their caller's question.
 _HELPERS = ("os", "genericpath", "posixpath", "ntpath", "pathlib", "glob", "codecs", "configparser", "gzip")
+_RUNNING_IN_THREAD = ("pymw.interfaces.pool.call", "run_in_thread")
 _RENAMING = "pymw_worker.system.durable"  # it passes on the renames and removals of parcels.py
 _LINK = (0, "link")  # the state of each symbolic link
 # These call the functions for files on behalf of PyMW, except for the wrapper that takes the task's place.
@@ -173,19 +174,17 @@ class Watch(object):
         homes: The program's current folder, with and without links in its path.
         user_home: The task's home folder; None if it is not worth watching.
         ours: The folders of the worker, of Python and of the BOINC client.
-        is_alone: Whether the process runs no other task meanwhile.
 
     Attributes:
         evidence: Has what may fail the task.
         is_ending: Whether the call has returned. Exit handlers run then, and cannot remove an output.
     """
 
-    def __init__(self, folder, homes, user_home, ours, is_alone=True):
+    def __init__(self, folder, homes, user_home, ours):
         self._folder, self._homes, self._user_home, self._ours = folder, homes, user_home, ours
         # A volunteer's worker may give the task a link as its home, and Hugging Face's library resolves that.
         self._user_homes = user_home and [user_home, slashed(os.path.realpath(user_home))]
         self.is_ending = False
-        self._is_alone = is_alone
         self._thread = get_ident()  # of the call
         self._listdir, self._lstat, self._open = os.listdir, os.lstat, os.open
         self._withheld = withheld.Lists(folder)
@@ -238,11 +237,15 @@ class Watch(object):
     def _is_from_other_task(self):
         """Return whether PyMW uses a file in another thread, as Dask's workers run one for each task.
 
-        A thread that the call starts has no frame of the package `pymw`, unless the call itself uses PyMW.
+        A thread that the call starts has no frame of the package `pymw`, unless the call gives functions
+        to a Master with threads. These have no watch of their own, and so count for the call.
         """
-        if self._is_alone or get_ident() == self._thread:
+        if get_ident() == self._thread:
             return False
-        return bool([True for module, _ in _callers() if module.startswith("pymw.")])
+        callers = list(_callers())
+        if _RUNNING_IN_THREAD in callers:
+            return False
+        return bool([True for module, _ in callers if module.startswith("pymw.")])
 
     def _note_evidence(self, use, function, name, mode, is_found, is_new):
         """Note a use that may fail the task."""

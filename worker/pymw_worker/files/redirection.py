@@ -229,7 +229,7 @@ class Places(object):
 
     def _new_watch(self):
         home, ours = self._workers_surroundings or _surroundings(self._homes[0], False)
-        return file_watch.Watch(comparable(self._folder), list(self._homes), home, ours, self.is_worker)
+        return file_watch.Watch(comparable(self._folder), list(self._homes), home, ours)
 
     def _fill_home(self):
         """Put files into the task's home. They stay for all calls of a job: it is a temporary folder."""

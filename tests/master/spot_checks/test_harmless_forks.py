@@ -18,6 +18,7 @@ OPEN_FILE = "it uses a file or connection that the program has open"
 # The functions reach the program's things only in its fork, because these cannot be sent.
 BUSY_PROGRAM = """
     import atexit, contextvars, fcntl, logging, mmap, sqlite3, threading, numpy
+    from pymw.system import forks
     os.mkdir("{checks}"), os.chdir("{checks}")
     logging.basicConfig(filename="log", format="%(message)s")
     logging.getLogger("pymw").propagate = False
@@ -45,7 +46,7 @@ BUSY_PROGRAM = """
         matrix = numpy.ones((300, 300))
         while not is_over.is_set(): matrix @ matrix
         local.db.commit(), os.rmdir(local.folder.name), diary.get().close()
-    thread = threading.Thread(target=multiply); thread.start(); began.wait()
+    thread = threading.Thread(target=multiply, daemon=True); thread.start(); began.wait()
 
     def in_fork(statement):
         if is_fork(): exec(statement, vars(sys.modules["__main__"]))
@@ -57,7 +58,8 @@ BUSY_PROGRAM = """
     def sleeps(): return in_fork("while not os.path.isdir('over'): time.sleep(0.05)")
     with checked(spot_check={checks}) as master:
         futures = [master.submit(function) for function in (writes, reads, commits, maps, sleeps)]
-        view.close(), locked.close(), fcntl.flock(open("locked"), fcntl.LOCK_EX | fcntl.LOCK_NB)
+        with forks.delayed:  # any process that is just starting, such as the worker, has all descriptors
+            view.close(), locked.close(), fcntl.flock(open("locked"), fcntl.LOCK_EX | fcntl.LOCK_NB)
         values = [tool.communicate(timeout=100)[0], half.read(1), *(each.result() for each in futures)]
         os.mkdir("over")
     is_over.set(), thread.join(), own.commit(), buffered.close(), logging.error("program")

@@ -17,7 +17,7 @@ from os import PathLike
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from pymw_packager import launcher_config, payload, worker_archive
+from pymw_packager import launcher_config, payload, process_environment, worker_archive
 from pymw_packager.errors import PackagerError
 from pymw_packager.layers.plan import Plan
 from pymw_packager.layers.targets import of_this_computer
@@ -147,6 +147,9 @@ class GenericInterface(Interface):
         self._announcer = publishing.announcer_for(project=None)
         self._written: dict[str, _Written] = {}  # by the unbound digest of the task's bundle
         self._started_tasks = 0
+        # What each worker starts with. A bundle has only the changes up to its own submit, so a worker that
+        # starts later must not see more.
+        self._first_variables: dict[str, str] | None = None
         self._environments = environments.Environments(
             of_this_computer, lambda: "pymw-package", self.preparation, is_rehearsal=True
         )
@@ -177,6 +180,8 @@ class GenericInterface(Interface):
         """
         if not (self.takes_anything or self.trusted):
             self._check  # noqa: B018
+        if self._first_variables is None:
+            self._first_variables = process_environment.copy()
         return super().prepare(work, args, kwargs)
 
     @property
@@ -545,6 +550,7 @@ class GenericInterface(Interface):
             folder / "worker.zip",
             slot,
             lambda answer: self._answered(number, resident, answer),
+            self._first_variables or process_environment.copy(),
             self.has_run,
         )
         with self._lock:

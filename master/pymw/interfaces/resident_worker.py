@@ -6,10 +6,9 @@ import contextlib
 import os
 import subprocess
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from pathlib import Path
 
-from pymw_packager import process_environment
 from pymw_worker import names
 from pymw_worker.formats import line_words
 from pymw_worker.supervisor import process, workspace
@@ -33,7 +32,13 @@ class ResidentWorker:
     """
 
     def __init__(
-        self, python: str, archive: Path, folder: Path, answered: Answered, has_run: bool = False
+        self,
+        python: str,
+        archive: Path,
+        folder: Path,
+        answered: Answered,
+        environment: Mapping[str, str],
+        has_run: bool = False,
     ) -> None:
         """Start it. With `has_run`, tasks sync and report their files outside the slot. Raises OSError."""
         of_run = {names.RUN_VARIABLE: os.pathsep.join([*file_names.program_homes(), "."])} if has_run else {}
@@ -52,7 +57,7 @@ class ResidentWorker:
                 stdout=subprocess.PIPE,
                 stderr=stderr,
                 cwd=folder,
-                env=process_environment.copy() | of_run if has_run else None,
+                env={**environment, **of_run},
                 start_new_session=True,
             )
         self._thread = threading.Thread(target=self._read, name=f"pymw {folder.name}", daemon=True)

@@ -13,6 +13,7 @@ import pymw
 import pytest
 from pymw.interfaces.base import Interface
 from pymw.interfaces.generic import GenericInterface
+from pymw.system import forks
 
 from tests.master.interfaces import ends
 from tests.master.interfaces.conformance import Conformance, Shared
@@ -85,6 +86,18 @@ def test_a_module_that_is_sent_by_value_is_not_reported_as_lacking() -> None:
         future = master.submit(where)
         future.result(SOON)
     assert "lacks" not in future.log
+
+
+def test_a_worker_that_starts_late_has_no_variable_that_was_set_after_a_submit(monkeypatch):
+    def rate():
+        return os.getenv("RATE")
+
+    with pymw.Master(GenericInterface(1), doubts="warn") as master:
+        with forks.delayed:  # no worker can start
+            futures = [master.submit(rate)]
+            monkeypatch.setenv("RATE", "later")
+            futures.append(master.submit(rate))
+        assert [future.result(SOON) for future in futures] == [None, "later"]
 
 
 class LoadsOnlyHere:

@@ -60,6 +60,7 @@ def test_python_3_15_writes_the_bytes_of_earlier_ones(find_python) -> None:
     sources += [f"[{other}, list(range(1001)), dict.fromkeys(range(1000))]" for other in others]
     sources += [f"[{other} for _ in range({length})]" for other in others for length in (60, 1001)]
     sources += [f"[[{source} for _ in range(60)], [0] * 1001]" for source in sources[:30]]
+    sources.append("[bytes(1 << 24), *range(1000)]")  # too large for a batch in C
     earlier = written_by(find_python("3.11"), sources)
     for source, old, new in zip(sources, earlier, written_by(of_conda_forge("3.15"), sources), strict=True):
         assert new == old, source

@@ -58,6 +58,7 @@ _SETS = {set: 1, frozenset: 1}
 # The containers for which this Python's pickler in C may write other batches than canonical pickles have.
 _BATCHED = {list: 1, dict: 1} if sys.version_info >= (3, 15) else {}
 _WORTH_A_PICKLER = 50  # values; it must be over three, because a shorter tuple has no MARK
+_LARGEST_BATCH = 1 << 24  # as a _Survey counts; the pickler in C makes two copies of a batch
 _NAMED = (type, types.FunctionType)
 _HEAP_TYPE = 1 << 9  # Py_TPFLAGS_HEAPTYPE: a class that Python code has defined
 _TUPLE_MAKERS = ("collections", "typing")  # the modules whose methods any class of named tuples may have
@@ -224,14 +225,23 @@ class _BatchingPickler(_OrderingPickler):
 
     def save_all(self, values):
         """Write values in turn. The pickler in C is several times as fast, if it writes the same."""
-        if len(values) >= _WORTH_A_PICKLER:
-            survey = _Survey(self.forms, None)
-            data = _pickled(_fast_pickler, tuple(values), survey, self.forms, True)
-            if not (survey.met_twice or survey.has_sets or survey.has_other_batches):
-                self.write(data[3:-2])  # without PROTO, its number and MARK, and without TUPLE and STOP
-                return
+        data = len(values) >= _WORTH_A_PICKLER and self._pickled_in_c(values)
+        if data:
+            self.write(data)
+            return
         for value in values:
             self.save(value)
+
+    def _pickled_in_c(self, values):
+        """Return the opcodes for some values; None if they may differ, or if their copies would be large."""
+        survey = _Survey(self.forms, _LARGEST_BATCH)
+        try:
+            data = _pickled(_fast_pickler, tuple(values), survey, self.forms, True)
+        except _TooLarge:
+            return None
+        if survey.met_twice or survey.has_sets or survey.has_other_batches:
+            return None
+        return data[3:-2]  # without PROTO, its number and MARK, and without TUPLE and STOP
 
     dispatch[list] = save_container
     dispatch[dict] = save_container

@@ -24,10 +24,11 @@ def of(status):
 
 def may_change_unnoticed(status, now):
     """Return whether a file was written so recently that another write would get the same time."""
+    age = abs(now - max(status.st_mtime_ns, status.st_ctime_ns))
+    if age >= _COARSE_RESOLUTION:
+        return False
     has_whole_seconds = status.st_ctime_ns % _SECOND == 0
-    resolution = _COARSE_RESOLUTION if has_whole_seconds else _FINE_RESOLUTION
-    last_change = max(status.st_mtime_ns, status.st_ctime_ns)
-    return abs(now - last_change) < resolution
+    return has_whole_seconds or age < _FINE_RESOLUTION
 
 
 def seconds(time):

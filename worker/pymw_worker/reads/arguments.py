@@ -37,7 +37,7 @@ def paths_in(called, values, is_program):
     is_plain = type(called) in _FUNCTIONS or type(called).__module__.startswith("pymw_worker.")
     if is_plain and _NUMBERS.issuperset(map(type, values)):  # the quick way for most short calls
         return ()
-    search = _Search(os.getpid() if is_program else os.getppid())
+    search = _Search(is_program)
     search.look_at_all(values, _MISSES_IN_CALL, 0)
     if not is_plain:
         search.look_at_all([called], 1, 0)
@@ -49,9 +49,9 @@ def _defaults_of(function):
 
 
 class _Search(object):
-    def __init__(self, program):
+    def __init__(self, is_program):
         self.paths = []
-        self._program = program
+        self._is_program = is_program
         self._misses_left = _MISSES_IN_CALL
 
     def look_at_all(self, values, most_misses, depth):
@@ -95,7 +95,8 @@ class _Search(object):
         found = self.paths[earlier:]
         # The settings of a whole program also name its outputs. A path that is passed alone is for the call.
         if found and (issubclass(kind, dictionaries.DICTS) or _has_settings(kind)):
-            self.paths[earlier:] = [path for path in found if not program_outputs.has(path, self._program)]
+            program = os.getpid() if self._is_program else os.getppid()
+            self.paths[earlier:] = [path for path in found if not program_outputs.has(path, program)]
 
     def _try(self, path):
         try:

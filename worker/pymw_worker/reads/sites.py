@@ -1,7 +1,11 @@
-"""Finds out from the stack who asks for a file or a variable. Each *site*, a whole stack, is judged once."""
+"""Finds out from the stack who asks for a file or a variable. Each *site*, a whole stack, is judged once.
+
+A call's stack begins where PyMW calls its function: what has led there says nothing about the call.
+"""
 
 from pymw_worker.files import file_watch
 from pymw_worker.task_api import repeated_imports
+from pymw_worker.task_process.function import call
 
 # Who asks.
 OWN = "own"  # the program's code
@@ -44,6 +48,7 @@ _LOADING = ("pymw_worker.task_process.function", "load_function")
 _INITIALIZING = ("pymw.interfaces.pool.batch", "initialize")
 _INITIALIZER = "initialize_once"  # in the source of pymw/executor/job_initializer.py
 _SEARCHING = file_watch.GLOBBING + ("_iterate_directories", "_scandir")
+_OUTERMOST = call.__code__
 _MOST_SITES = 5000
 
 _sites = {}
@@ -80,22 +85,19 @@ def frames_above(frame):
     frames = []
     while frame is not None:
         frames.append(frame)
-        frame = frame.f_back
+        frame = None if frame.f_code is _OUTERMOST else frame.f_back
     return frames
 
 
 def of(frame):
     """Return the Site of a frame."""
-    places, caller = [], frame
-    while caller is not None:
-        places += id(caller.f_code), caller.f_lasti
-        caller = caller.f_back
-    key = tuple(places)
+    frames = frames_above(frame)
+    key = tuple([(id(each.f_code), each.f_lasti) for each in frames])
     site = _sites.get(key)
     if site is None:
         if len(_sites) >= _MOST_SITES:
             _sites.clear()
-        site = _sites[key] = Site(frames_above(frame))
+        site = _sites[key] = Site(frames)
     return site
 
 
@@ -139,6 +141,8 @@ def _kind_of_loader(callers):
     for frame in callers:
         if frame.f_code.co_name == "_find_and_load":  # the run compares imported modules itself
             return ROUTINE
+        if _place_of(frame) in _CALLERS:  # the task's function is a library's
+            return LOADER
         if not is_library(frame):
             return ROUTINE if is_routine(frame) else LOADER
     return ROUTINE

@@ -2,6 +2,7 @@
 
 import fnmatch
 import hashlib
+import operator
 import os
 import re
 import stat
@@ -24,6 +25,7 @@ _WILDCARD = re.compile(r"[*?[]")
 _SUFFIX = re.compile(r"\.[A-Za-z]\w*\Z")
 _OUR_FOLDERS = ("__pycache__", "pymw_files", "pymw_runs")
 
+_stamped_fields = operator.attrgetter("st_ino", "st_size", "st_mtime_ns", "st_ctime_ns")
 _stat = watched_functions.STAT.unwatched
 _open = watched_functions.OS_OPEN.unwatched
 _scandir = watched_functions.SCANDIR.unwatched
@@ -54,7 +56,7 @@ def is_folder(status):
 
 def stamp_of(status):
     """Return the string for pymw.files.data_files.stamp, given a status that has just been taken."""
-    stamp = "%d %d %d %d" % (status.st_ino, status.st_size, status.st_mtime_ns, status.st_ctime_ns)
+    stamp = "%d %d %d %d" % _stamped_fields(status)
     return stamp + RECENT if file_times.may_change_unnoticed(status, time.time_ns()) else stamp  # novm
 
 
@@ -69,7 +71,7 @@ def digest_of(path, status, stamp):
         return ""
     digest = _digests.get((path, stamp))
     if digest is None:
-        digest = _read_digest(path, (status.st_dev, status.st_ino))
+        digest = _read_digest(path, status)
         if len(_digests) >= _MOST_DIGESTS:
             _digests.clear()
         if not stamp.endswith(RECENT):
@@ -82,13 +84,14 @@ def hashed_bytes():
     return _hashed_bytes[0]
 
 
-def _read_digest(path, identity):
+def _read_digest(path, status):
+    identity = status.st_dev, status.st_ino
     descriptor = _databases.get(identity)
     if descriptor is not None and _is_open(descriptor, identity):
-        return _hashed(descriptor)[0]
+        return _hashed(descriptor, status.st_size)[0]
     descriptor, is_database = _open(path, _READING), False
     try:
-        digest, is_database = _hashed(descriptor)
+        digest, is_database = _hashed(descriptor, status.st_size)
         return digest
     finally:
         if is_database and os.name == "posix":
@@ -115,19 +118,19 @@ def _keep_open(identity, descriptor):
             os.close(old_descriptor)
 
 
-def _hashed(descriptor):
+def _hashed(descriptor, expected_size):
     """Return the digest of an open file, and whether it is a database of SQLite."""
     digest, offset, is_database = hashlib.sha256(), 0, False
-    size = 1 << 14  # a small file must not pay for a large buffer
+    size = min(expected_size + 1, _PIECE)  # the extra byte shows whether the file has grown
     while True:
         piece = _read_at(descriptor, size, offset)
-        if not piece:
-            _hashed_bytes[0] += offset
-            return digest.hexdigest()[:32], is_database
         is_database = is_database or (not offset and piece.startswith(_SQLITE))
         digest.update(piece)
         offset += len(piece)
-        size = min(size + offset, _PIECE)
+        if not piece or (len(piece) < size and offset == expected_size):
+            _hashed_bytes[0] += offset
+            return digest.hexdigest()[:32], is_database
+        size = _PIECE
 
 
 def _read_at(descriptor, size, offset):

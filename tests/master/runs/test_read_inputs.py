@@ -1,6 +1,7 @@
 """A run computes exactly those calls again whose files, listings or variables have changed."""
 
 import glob
+import hashlib
 import json
 import os
 import pickle
@@ -259,6 +260,29 @@ def test_a_value_is_not_used_again_if_its_file_has_changed_during_the_call(tmp_p
     assert run_script(tmp_path, MEANWHILE, "old")[0] == ["old"]
 
 
+CHANGING_GENERATOR = """
+import json, os, sys, pymw
+
+def rate(number):
+    return os.environ["RATE"]
+
+def numbers():
+    for number in range(3):
+        yield number
+        os.environ["RATE"] = "later"
+
+os.environ["RATE"] = sys.argv[1]
+with pymw.Master(sys.argv[2], run="rates") as master:
+    print(json.dumps(list(master.map(rate, numbers()))))
+"""
+
+
+@pytest.mark.parametrize("interface", ["multicore", "generic"])
+def test_all_calls_of_a_map_are_saved_with_the_variables_that_they_have_got(tmp_path, interface):
+    for rate in ("first", "later"):
+        assert run_script(tmp_path, CHANGING_GENERATOR, rate, interface)[0] == [[rate] * 3]
+
+
 OTHER_WAYS = """
 import json, os, sys, pandas, pymw
 
@@ -306,6 +330,35 @@ def test_a_stamp_that_was_recent_does_not_spare_reading_the_file(tmp_path, monke
     stamp = states.stamp_of(path.stat())
     entry = Entry(input_list.FILE, str(path), "the digest before the correction", stamp, 0)
     assert Disk(None, None).verdict(entry, [entry.name]) is Verdict.CHANGED
+
+
+def test_a_digest_covers_the_whole_file_whatever_size_it_had_before(tmp_path, monkeypatch):
+    chance, path, read_at = random.Random(165), tmp_path / "data", states._read_at
+    monkeypatch.setattr(states, "_PIECE", 8)
+    for number in range(300):
+        path.write_bytes(bytes(chance.randrange(20)))
+        status = path.stat()
+        contents = chance.randbytes(chance.choice([status.st_size, chance.randrange(20)]))
+        path.write_bytes(contents)
+        most = chance.randrange(1, 9) if len(contents) == status.st_size else 8  # a share may give less
+        monkeypatch.setattr(
+            states, "_read_at", lambda file, size, at, most=most: read_at(file, min(size, most), at)
+        )
+        assert states.digest_of(str(path), status, f"{number}") == hashlib.sha256(contents).hexdigest()[:32]
+
+
+def test_a_script_counts_that_a_library_loads_as_the_task(tmp_path):
+    source = """
+import importlib.machinery, json, pymw
+loader = importlib.machinery.SourceFileLoader("model", "plugins/model.py")
+with pymw.Master(1, run="plugins") as master:
+    code = master.submit(loader.get_code, "model")
+    print(json.dumps(code.result().co_names))
+"""
+    for name in ("first", "second"):
+        (tmp_path / "plugins").mkdir(exist_ok=True)
+        (tmp_path / "plugins" / "model.py").write_text(f"{name} = 1")
+        assert run_script(tmp_path, source)[0] == [[name]]
 
 
 FOLDERS = """

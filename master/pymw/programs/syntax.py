@@ -1,10 +1,21 @@
-"""Parses Python source, and walks its trees."""
+"""Finds and parses Python source, and walks its trees."""
 
 from __future__ import annotations
 
 import ast
+import inspect
+from types import CellType, CodeType, FunctionType
 
 from pymw_packager.parsing import undisturbed
+
+
+def source_of(code: CodeType) -> str:
+    """Return the text of a function's code. Raises as `inspect.getsource`.
+
+    Given bare code, that function would resolve the path of every imported module to find the code's own.
+    """
+    cells = tuple(CellType() for _ in code.co_freevars)
+    return inspect.getsource(FunctionType(code, {}, closure=cells))
 
 
 def parse(source: str | bytes) -> ast.Module:

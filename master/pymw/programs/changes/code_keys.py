@@ -12,7 +12,6 @@ from __future__ import annotations
 import ast
 import dis
 import hashlib
-import inspect
 import time
 from functools import lru_cache
 from pathlib import Path
@@ -46,7 +45,7 @@ def by_source(code: CodeType) -> list[Any]:
     is_repeated_statement = code.co_filename.startswith("<again")  # see settings/statements.py
     if not is_repeated_statement and Path(code.co_filename).stat().st_mtime > _PROGRAM_START:
         raise OSError("the file was changed")
-    return [code.co_name, inspect.getsource(code)]
+    return [code.co_name, syntax.source_of(code)]
 
 
 def _fields(code: CodeType, body: list[Any]) -> list[Any]:

@@ -182,14 +182,8 @@ def ending_row(record: TaskRecord, settled: Settled) -> store.Row:
 
 def ending_row_of(number: int, end: Ending, error: BaseException | None) -> store.Row:
     """Return the same for the task with this number."""
-    kind = "" if error is None else end.type or type(error).__name__
-    message = "" if error is None else end.message or text.message_of(error)
-    return (
-        number,
-        end.status,
-        sqlite_text(kind),
-        sqlite_text(message[:_EXAMPLE]),
-        store.ending_json(end),
-        end.data,
-        end.origin or None,
-    )
+    kind = message = ""
+    if error is not None:
+        kind = sqlite_text(end.type or type(error).__name__)
+        message = sqlite_text((end.message or text.message_of(error))[:_EXAMPLE])
+    return (number, end.status, kind, message, store.ending_json(end), end.data, end.origin or None)

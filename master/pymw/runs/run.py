@@ -18,7 +18,7 @@ import json
 import logging
 import threading
 import time
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Hashable, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import replace
 from os import PathLike
@@ -113,7 +113,7 @@ class RunDispatcher(Dispatcher):
         self._saved_doubts = SavedDoubts()
         self._naming = threading.Lock()
         self._keys: FunctionKeys | None = None
-        self._known: dict[bytes, tuple[bytes, int]] = {}  # functions that this program has called
+        self._known: dict[Hashable, tuple[bytes, int]] = {}  # functions that this program has called
         self._joblib_parameters = descriptions.JoblibParameters()
         self._recorder = Recorder(self._store, self.settle, self._give_up)
         self._keep_origin(interface)
@@ -227,14 +227,14 @@ class RunDispatcher(Dispatcher):
     def _function(self, bundle: CodeBundle, options: Options, called: Any) -> tuple[bytes, int]:
         """Return the function's key and number in the run."""
         started_with = getattr(self._interface, "initializer_key", b"")
-        context = b"\0".join([started_with, *options.value_key])
-        known_as = bundle.key + context + repr((options.packages, options.place)).encode()
+        known_as = bundle.key, started_with, options.value_key, options.packages, options.place
         if (known := self._known.get(known_as)) is not None:
             return known
         if self._closing:  # `add` refuses the task
             return bundle.key, 0
         self._keep_origin(self._interface)  # set_boinc_args may have changed it
         self._keys = self._keys or FunctionKeys(self._store, self._whole_storages)
+        context = b"\0".join([started_with, *options.value_key])
         numbers, (key, source) = self._store.functions, self._keys.find(bundle, options, context)
         rows: list[tuple[Change, store.Row]] = []
         if key not in numbers:
@@ -740,8 +740,9 @@ class RunDispatcher(Dispatcher):
 
     def _has_nested_pickles(self, task: Task) -> bool:
         """Return whether a process pool has made several calls in a task: it pickles each value apart."""
-        is_pool = self._interface.kind in Interfaces.MULTICORE | Interfaces.EXECUTOR
-        return is_pool and isinstance(getattr(task.work, "function", None), SeveralCalls)
+        if not isinstance(getattr(task.work, "function", None), SeveralCalls):
+            return False
+        return self._interface.kind in Interfaces.MULTICORE | Interfaces.EXECUTOR
 
     def _give_up(self, error: RunError, lost: list[Settled]) -> None:
         """Fail all tasks, because the run cannot be written any more.

@@ -33,6 +33,7 @@ from collections import defaultdict
 from collections.abc import Container, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from enum import Enum
+from operator import attrgetter
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -645,12 +646,12 @@ def _connect_to_read(folder: Path, how: str) -> tuple[sqlite3.Connection, int]:
 
 
 _LOGGED = ("type", "message", "traceback", "stdout", "stderr", "facts", "started", "finished")
+_logged_of = attrgetter(*("log" if name == "facts" else name for name in _LOGGED))
 
 
 def ending_json(end: Ending) -> str:
     """Return an ending without its status and data as JSON, which supports any text."""
-    log = {name: getattr(end, name) for name in _LOGGED} | {"facts": end.log}
-    return json.dumps({name: value for name, value in log.items() if value})
+    return json.dumps({name: value for name, value in zip(_LOGGED, _logged_of(end), strict=True) if value})
 
 
 def ending_from_row(status: str, log: str, data: bytes | None) -> Ending:

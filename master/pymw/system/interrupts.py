@@ -113,7 +113,10 @@ class Condition(threading.Condition):
         Ctrl-C may come after a waiter was woken and before it is taken off the list. The next call would
         then wake that entry again, and not the thread that waits by now.
         """
-        super().notify(sys.maxsize)
+        if self._waiters:  # type: ignore[attr-defined]  # each task notifies five times, mostly nobody
+            super().notify(sys.maxsize)
+
+    notify_all = notify
 
 
 def import_module(name: str) -> ModuleType:

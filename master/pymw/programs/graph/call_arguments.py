@@ -33,9 +33,8 @@ def are_atoms(values: Iterable[Any]) -> bool:
 
 def has_only_atoms(args: tuple[Any, ...], kwargs: Mapping[str, Any]) -> bool:
     """Return whether plain pickle can take a call's arguments. A master sends thousands of these a second."""
-    if not are_atoms(args):
-        return False
-    return not kwargs or (are_atoms(kwargs.values()) and are_atoms(kwargs.keys()))
+    values = (*args, *kwargs.values(), *kwargs) if kwargs else args
+    return ATOMS.issuperset(map(type, values))
 
 
 def pack(

@@ -278,12 +278,16 @@ class Future(concurrent.futures.Future[T]):
 
         As in asyncio, it has the present context variables, such as the precision of `decimal`.
         """
-        later = thread_state.with_context(fn)
+        if not self._postpone(thread_state.with_context(fn)):
+            self._run_callback(fn)
+
+    def _postpone(self, callback: Callable[[Future[T]], object]) -> bool:
+        """Keep a callback for the task's end; return False if it has ended."""
         with _making:
-            if self._state not in (FINISHED, CANCELLED):
-                self._done_callbacks.append(later)  # type: ignore[attr-defined]
-                return
-        self._run_callback(fn)
+            if self._state in (FINISHED, CANCELLED):
+                return False
+            self._done_callbacks.append(callback)  # type: ignore[attr-defined]
+        return True
 
     def _run_callback(self, callback: Callable[[Future[T]], object]) -> None:
         """Call it, and log its Exception as concurrent.futures does."""

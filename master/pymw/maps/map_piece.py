@@ -7,6 +7,7 @@ import threading
 from collections.abc import Callable
 from concurrent.futures import Future as AnyFuture
 from contextlib import suppress
+from contextvars import Context
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -33,7 +34,7 @@ from pymw.programs.large_data import blobs
 from pymw.programs.large_data.stored_data import Stored
 from pymw.programs.user_function import PackedCall, shown_name
 from pymw.results import call_record, grouped_calls
-from pymw.system import unread
+from pymw.system import thread_state, unread
 from pymw.tasks import ending, wrong_values
 from pymw.tasks.ending import Ending
 
@@ -63,6 +64,7 @@ class Tasks:
 
     Attributes:
         chunk: Makes several calls in one task; None if each task makes one.
+        context: The program's context variables when the map began.
         name: The function's name, for messages.
         returns_errors: Whether the exception of a call takes the place of its value.
         retry: Submits a call that has had its first attempt in a chunk; None without the option retries.
@@ -80,6 +82,7 @@ class Tasks:
         self.retry = retry
         self.returns_errors = returns_errors
         self.chunk = chunk
+        self.context = thread_state.present_context()
         self.name = shown_name(function)
         self.is_stopped = False
         self.counting = threading.Lock()  # of the tasks of a piece that have not ended
@@ -91,6 +94,7 @@ class Tasks:
         """Let go of the master and the function: all calls are made, even if their values are not read."""
         self._submit = self._function = _ENDED
         self.chunk = self._pack = self.retry = None
+        self.context = Context()
 
     def pack(self, call: Arguments) -> Any:
         """Return a call as it is now; one whose arguments cannot be sent is an ArgumentError."""
@@ -180,7 +184,8 @@ class MapPiece:
         """From now on, notice the ends of the tasks."""
         self._open = len(self._futures)
         for future in list(self._futures):
-            future.add_done_callback(self._ended)
+            if not (isinstance(future, Future) and future._postpone(self._ended_later)):
+                future.add_done_callback(self._ended)
 
     def cancel(self) -> None:
         """Cancel the tasks."""
@@ -261,6 +266,10 @@ class MapPiece:
             file_hints.explain(error, end.traceback, future.options)
         future.end.advise(error)
         return error
+
+    def _ended_later(self, future: AnyFuture[Any]) -> None:
+        """Call `_ended` with the program's context, which it needs to submit further calls."""
+        self._tasks.context.copy().run(self._ended, future)
 
     def _ended(self, future: AnyFuture[Any]) -> None:
         """Note that a task has ended; several threads may call this for one piece."""

@@ -12,7 +12,7 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable, Hashable, Iterator
 from contextlib import contextmanager
-from contextvars import ContextVar, copy_context
+from contextvars import Context, ContextVar, copy_context
 from functools import partial
 from typing import Any, TypeVar
 
@@ -23,13 +23,18 @@ T = TypeVar("T")
 _origin: ContextVar[Origin | None] = ContextVar("pymw.origin", default=None)
 
 
-def with_context(function: Callable[..., T]) -> Callable[..., T]:
-    """Return the function with this thread's present context variables, for one call in any thread."""
+def present_context() -> Context:
+    """Return a copy of this thread's context variables."""
     context = copy_context()
     # decimal changes its variable in place, so both threads would share it.
     if decimal := shared_tables.imported_module("decimal"):
         context.run(decimal.setcontext, decimal.getcontext().copy())
-    return partial(context.run, function)
+    return context
+
+
+def with_context(function: Callable[..., T]) -> Callable[..., T]:
+    """Return the function with this thread's present context variables, for one call in any thread."""
+    return partial(present_context().run, function)
 
 
 class Origin:

@@ -147,9 +147,6 @@ class GenericInterface(Interface):
         self._announcer = publishing.announcer_for(project=None)
         self._written: dict[str, _Written] = {}  # by the unbound digest of the task's bundle
         self._started_tasks = 0
-        # What each worker starts with. A bundle has only the changes up to its own submit, so a worker that
-        # starts later must not see more.
-        self._first_variables: dict[str, str] | None = None
         self._environments = environments.Environments(
             of_this_computer, lambda: "pymw-package", self.preparation, is_rehearsal=True
         )
@@ -180,8 +177,6 @@ class GenericInterface(Interface):
         """
         if not (self.takes_anything or self.trusted):
             self._check  # noqa: B018
-        if self._first_variables is None:
-            self._first_variables = process_environment.copy()
         return super().prepare(work, args, kwargs)
 
     @property
@@ -386,7 +381,7 @@ class GenericInterface(Interface):
         self._last_functions[number] = task.work.name
         with doubts.Collecting(task.work.doubts):
             self._prepare_bundle(code, task.options, plan, folder)
-        resident = self._residents.get(number) or self._started(folder, number)
+        resident = self._residents.get(number) or self._started(folder, number, code)
         if not self._run(task, code, number, resident, options):
             self._ended(number, Ending(ending.LOST))
 
@@ -542,7 +537,9 @@ class GenericInterface(Interface):
             files.write(folder / "worker.zip", [worker_archive.build_for_this_computer()], sync=False)
         return folder
 
-    def _started(self, folder: Path, number: int) -> ResidentWorker:
+    def _started(self, folder: Path, number: int, first: CodeBundle) -> ResidentWorker:
+        # A bundle has only the changes of variables up to its submit, and could not undo later ones.
+        at_submit = first.program.environment if first.program else None
         slot = folder / f"slot{number}"
         slot.mkdir(exist_ok=True)
         resident = ResidentWorker(
@@ -550,7 +547,7 @@ class GenericInterface(Interface):
             folder / "worker.zip",
             slot,
             lambda answer: self._answered(number, resident, answer),
-            self._first_variables or process_environment.copy(),
+            at_submit or process_environment.copy(),
             self.has_run,
         )
         with self._lock:

@@ -443,7 +443,7 @@ def pickled(
     starts = dependencies, _add_requested(needed, modules)
     try:
         snapshot, sent_settings = _read_program(function, starts, settings, workers, python != HERE, cache)
-        program = Program(snapshot, workers, cache)
+        program = Program(snapshot, workers, cache, values.environment_in(settings))
         lean = lean_function.of(program, function, sent_settings.pickles, workers)
     except Warning:  # the program has made it an error
         raise

@@ -62,11 +62,6 @@ class MapBundles(BundleCache):
             self._earlier_settings = first.settings
 
     @property
-    def fixes_environment(self) -> bool:
-        """Whether all calls get the environment variables and the directory of the first one."""
-        return self._workers.gets_environment and not self._workers.is_program
-
-    @property
     def is_reusable(self) -> bool:
         """Whether a later map may take over its bundles, if they are still current."""
         # `_first_pickles` has values that no snapshot watches if a bundle is unfinished or was dropped, and

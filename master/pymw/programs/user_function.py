@@ -66,7 +66,6 @@ class UserFunction:
         name: Its name, for messages.
         shares_jobs: Whether an interface may put several of its tasks into one job.
         map_name: Tells the map that it is for from all others; "" if it is for single calls.
-        fixes_environment: Whether all its calls get the first one's environment variables and directory.
         calls: How many of its calls have been submitted.
         doubts: Why any of its values may be wrong.
     """
@@ -84,7 +83,6 @@ class UserFunction:
         self.name = shown_name(function)
         self.shares_jobs = shares_jobs
         self.map_name = os.urandom(8).hex() if isinstance(bundles, MapBundles) else ""
-        self.fixes_environment = isinstance(bundles, MapBundles) and bundles.fixes_environment
         self.calls = 0
         self.doubts: list[str] = []
         self._bundles = bundles or BundleCache(function, options, workers or Workers())

@@ -18,7 +18,6 @@ from collections.abc import Callable, Container, Iterable, Iterator
 from contextlib import suppress
 from functools import lru_cache
 from typing import NamedTuple
-from weakref import WeakKeyDictionary
 
 from pymw_packager.warn_once import WarnOnce
 from pymw_worker.errors import FormatError
@@ -27,7 +26,6 @@ from pymw_worker.formats import input_list
 from pymw import terminal
 from pymw.interfaces.base import Task
 from pymw.programs.code_bundle import CodeBundle
-from pymw.programs.user_function import UserFunction
 from pymw.runs import surroundings
 from pymw.runs.input_files import Disk, Entry, Verdict, relative_to
 from pymw.runs.passed_files import PassedFiles
@@ -95,7 +93,6 @@ class Inputs:
             salt = os.urandom(16).hex()
             kept.set(_SALT, salt)
         self._program = surroundings.Observer(salt)
-        self._of_first_calls: WeakKeyDictionary[UserFunction, surroundings.Surroundings] = WeakKeyDictionary()
         self._disk = Disk(kept, recorder)
         self._passed = PassedFiles(kept, recorder)
         self._reached = ReachedNames()
@@ -105,16 +102,14 @@ class Inputs:
         self._of_maps: dict[tuple[str, ...], tuple[float, _Comparison]] = {}
         self._may_have_unused = False
 
-    def note_submission(self, task: Task, bundle: CodeBundle) -> None:
-        """Note the folder and the variables that a new task gets from the program."""
-        record, work = task.record, task.work
+    def note_submission(self, record: TaskRecord, bundle: CodeBundle) -> None:
+        """Note the folder and the variables that a new task gets. In a map, they are not the present ones."""
         self._reached.note(record.function, bundle)
-        if (of_first_call := self._of_first_calls.get(work)) is not None:
-            record.surroundings = of_first_call
-            return
-        record.surroundings = self._program.now()
-        if work.fixes_environment:
-            self._of_first_calls[work] = record.surroundings
+        sent = bundle.program
+        if sent is None or sent.environment is None:
+            record.surroundings = self._program.now()
+        else:
+            record.surroundings = self._program.as_sent(sent.folder, sent.environment)
 
     # Saving.
 
@@ -159,7 +154,7 @@ class Inputs:
         names = [entry.name for entry in _entries_of(input_list.VARIABLE, blocks)]
         variables = {name: digest_of(name) for name in names if surroundings.counts(name)}
         end.facts[log_facts.INPUTS] = self._fact(folder, variables, blocks)
-        for entry in _entries_of(input_list.FILE, blocks) if self._passed.has_any else ():
+        for entry in _entries_of(input_list.FILE, blocks if self._passed.has_any else ()):
             if not self._passed.note_reader(record, entry):
                 self._note_other_round(task, end, _shown(entry.name, folder))
         for entry in _entries_of(input_list.WROTE, blocks):

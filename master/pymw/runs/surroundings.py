@@ -53,9 +53,19 @@ class Observer:
     def __init__(self, salt: str) -> None:
         self._salt = salt
         self._last: tuple[Any, Surroundings] = None, Surroundings()
+        self._last_sent = self._last
+
+    def as_sent(self, folder: str | None, variables: Mapping[str, str]) -> Surroundings:
+        """Return the state that a bundle has. Without a folder, the present one counts."""
+        folder = folder or current_folder.read() or ""
+        last_variables, surroundings = self._last_sent
+        if variables is not last_variables or folder != surroundings.folder:
+            surroundings = Surroundings(folder, variables, self._salt)
+            self._last_sent = variables, surroundings
+        return surroundings
 
     def now(self) -> Surroundings:
-        """Return the present state. This runs for each task."""
+        """Return the present state. This may run for each task."""
         folder = current_folder.read() or ""
         encoded = getattr(os.environ, "_data", os.environ)  # decoding them takes long
         last_encoded, surroundings = self._last

@@ -283,6 +283,52 @@ def test_all_calls_of_a_map_are_saved_with_the_variables_that_they_have_got(tmp_
         assert run_script(tmp_path, CHANGING_GENERATOR, rate, interface)[0] == [[rate] * 3]
 
 
+GENERATOR_BEFORE_IMAP = """
+import json, os, sys, pymw
+
+def rate(number):
+    return os.environ["RATE"]
+
+def numbers():
+    os.environ["RATE"] = "later"
+    yield from range(3)
+
+os.environ["RATE"] = sys.argv[1]
+with pymw.Pool(1, run="rates") as pool:
+    print(json.dumps(list(pool.imap(rate, numbers()))))
+"""
+
+
+def test_a_pool_saves_the_variables_from_before_its_generator_has_begun(tmp_path):
+    run_script(tmp_path, GENERATOR_BEFORE_IMAP, "first")
+    assert run_script(tmp_path, GENERATOR_BEFORE_IMAP, "later")[0] == [["later"] * 3]
+
+
+MOVING_GENERATOR = """
+import dataclasses, json, os, sys, pymw
+
+First, Second = (dataclasses.make_dataclass(name, []) for name in ("First", "Second"))
+
+def read(case):
+    return open("table.txt").read()
+
+def cases():
+    yield First()
+    os.chdir(sys.argv[1])
+    yield Second()  # it needs another bundle, which has the present directory
+
+with pymw.Master(1, run="tables") as master:
+    print(json.dumps(list(master.map(read, cases()))))
+"""
+
+
+def test_each_call_of_a_map_is_saved_with_the_directory_that_it_has_got(tmp_path):
+    append(tmp_path / "table.txt", "home")
+    for name in ("a", "b"):
+        append(tmp_path / name / "table.txt", name)
+        assert run_script(tmp_path, MOVING_GENERATOR, name)[0] == [["home", name]]
+
+
 OTHER_WAYS = """
 import json, os, sys, pandas, pymw
 

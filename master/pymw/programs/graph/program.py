@@ -12,7 +12,7 @@ pymw_worker/task_process/program_state.py loads both kinds of pickle.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from functools import partial
 from operator import attrgetter
@@ -76,11 +76,17 @@ class Program:
         packages: The top-level names of the modules that the function can get at.
         generators: The random generators that tasks get copies of; see task_checks.generators_in.
         versions: Tell a worker when to replace what its tasks have changed in the variables.
+        folder: The program's directory, if its tasks get that; otherwise None.
+        environment: The same for the program's environment variables.
     """
 
-    def __init__(self, snapshot: Snapshot, workers: Workers, cache: PickleCache) -> None:
+    def __init__(
+        self, snapshot: Snapshot, workers: Workers, cache: PickleCache, environment: Mapping[str, str] | None
+    ) -> None:
         """Pickle the groups of variables, and warn. Raises FunctionError if a variable cannot be sent."""
         self.snapshot = snapshot
+        self.folder = workers.folder()
+        self.environment = environment if workers.gets_environment and not workers.is_program else None
         self._workers = workers
         self._differences = Differences(snapshot, workers)
         self._task_checks = TaskChecks(snapshot, workers)
@@ -212,7 +218,7 @@ class Program:
             [self._group_for_worker(group, pickle_of(group)) for group in self._groups],
             snapshot.function_has_state,
             settings.all,
-            self._workers.folder(),
+            self.folder,
             self._modules_to_import_anew(),
             settings.early,
             self._refusals,

@@ -118,6 +118,11 @@ def current() -> Settings:
     return thread_state.read(reader, reader.current)
 
 
+def environment_in(settings: Settings) -> dict[str, str] | None:
+    """Return all environment variables that the program had with these settings; None for no settings."""
+    return dict(settings).get(table.ENVIRONMENT)
+
+
 def _read_all(places: list[Place]) -> Settings:
     settings = []
     for place in places:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import sys
 import time
 from collections.abc import Callable, Sequence
@@ -25,7 +24,7 @@ class Slot:
         self.folder.mkdir(parents=True)
         archive = folder / f"worker{number}.zip"
         archive.write_bytes(worker_archive.build_for_this_computer())
-        self._worker = ResidentWorker(sys.executable, archive, self.folder, answered, os.environ)
+        self._worker = ResidentWorker(sys.executable, archive, self.folder, answered)
 
     def run(self, words: Sequence[str]) -> None:
         """Run the task, with a workunit's command line."""

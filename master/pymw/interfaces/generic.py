@@ -17,7 +17,7 @@ from os import PathLike
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from pymw_packager import launcher_config, payload, process_environment, worker_archive
+from pymw_packager import launcher_config, payload, worker_archive
 from pymw_packager.errors import PackagerError
 from pymw_packager.layers.plan import Plan
 from pymw_packager.layers.targets import of_this_computer
@@ -381,7 +381,7 @@ class GenericInterface(Interface):
         self._last_functions[number] = task.work.name
         with doubts.Collecting(task.work.doubts):
             self._prepare_bundle(code, task.options, plan, folder)
-        resident = self._residents.get(number) or self._started(folder, number, code)
+        resident = self._resident_for(code, folder, number)
         if not self._run(task, code, number, resident, options):
             self._ended(number, Ending(ending.LOST))
 
@@ -537,9 +537,22 @@ class GenericInterface(Interface):
             files.write(folder / "worker.zip", [worker_archive.build_for_this_computer()], sync=False)
         return folder
 
-    def _started(self, folder: Path, number: int, first: CodeBundle) -> ResidentWorker:
-        # A bundle has only the changes of variables up to its submit, and could not undo later ones.
-        at_submit = first.program.environment if first.program else None
+    def _resident_for(self, code: CodeBundle, folder: Path, number: int) -> ResidentWorker:
+        """Return the worker of this number; start it with environment variables that suit the task.
+
+        A pickle brings the changes up to its submit, and cannot undo later ones. Source brings none.
+        """
+        resident = self._residents.get(number)
+        if code.program is not None:
+            return resident or self._started(folder, number, code.program.environment)
+        if resident is not None and resident.has_earlier_variables:
+            with self._lock:
+                self._residents.pop(number, None)
+            resident.end()
+            resident.join()
+        return self._residents.get(number) or self._started(folder, number, None)
+
+    def _started(self, folder: Path, number: int, variables: Mapping[str, str] | None) -> ResidentWorker:
         slot = folder / f"slot{number}"
         slot.mkdir(exist_ok=True)
         resident = ResidentWorker(
@@ -547,8 +560,8 @@ class GenericInterface(Interface):
             folder / "worker.zip",
             slot,
             lambda answer: self._answered(number, resident, answer),
-            at_submit or process_environment.copy(),
             self.has_run,
+            variables,
         )
         with self._lock:
             self._residents[number] = resident

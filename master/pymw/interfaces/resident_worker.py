@@ -9,6 +9,7 @@ import threading
 from collections.abc import Callable, Mapping
 from pathlib import Path
 
+from pymw_packager import process_environment
 from pymw_worker import names
 from pymw_worker.formats import line_words
 from pymw_worker.supervisor import process, workspace
@@ -37,10 +38,18 @@ class ResidentWorker:
         archive: Path,
         folder: Path,
         answered: Answered,
-        environment: Mapping[str, str],
         has_run: bool = False,
+        variables: Mapping[str, str] | None = None,
     ) -> None:
-        """Start it. With `has_run`, tasks sync and report their files outside the slot. Raises OSError."""
+        """Start it. Raises OSError.
+
+        Args:
+            has_run: Whether tasks sync and report their files outside the slot.
+            variables: Its environment variables, if not the present ones.
+        """
+        present = process_environment.copy()
+        variables = present if variables is None else variables
+        self.has_earlier_variables = variables != present
         of_run = {names.RUN_VARIABLE: os.pathsep.join([*file_names.program_homes(), "."])} if has_run else {}
         self.folder = folder
         self._answered = answered
@@ -57,7 +66,7 @@ class ResidentWorker:
                 stdout=subprocess.PIPE,
                 stderr=stderr,
                 cwd=folder,
-                env={**environment, **of_run},
+                env={**variables, **of_run} if has_run or self.has_earlier_variables else None,
                 start_new_session=True,
             )
         self._thread = threading.Thread(target=self._read, name=f"pymw {folder.name}", daemon=True)
@@ -109,7 +118,8 @@ class ResidentWorker:
         except subprocess.TimeoutExpired:
             self._process.kill()
             self._process.wait()
-        self._thread.join(_END_TIMEOUT)
+        if self._thread is not threading.current_thread():  # `answered` may hand over the next task
+            self._thread.join(_END_TIMEOUT)
 
     def _outbox(self) -> Path:
         """Return the folder in which its task writes progress and reports."""

@@ -97,7 +97,9 @@ def test_a_worker_that_starts_late_has_no_variable_that_was_set_after_a_submit(m
             futures = [master.submit(rate)]
             monkeypatch.setenv("RATE", "later")
             futures.append(master.submit(rate))
+            command = master.submit(pymw.command("printenv RATE"))
         assert [future.result(SOON) for future in futures] == [None, "later"]
+        assert command.result(SOON).stdout == "later\n"
 
 
 class LoadsOnlyHere:

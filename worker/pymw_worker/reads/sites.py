@@ -5,7 +5,6 @@ A call's stack begins where PyMW calls its function: what has led there says not
 
 from pymw_worker.files import file_watch
 from pymw_worker.task_api import repeated_imports
-from pymw_worker.task_process.function import call
 
 # Who asks.
 OWN = "own"  # the program's code
@@ -37,10 +36,11 @@ _ROUTINE = frozenset(
     ).split()
 )
 _IMPORTLIB = ("importlib._bootstrap_external", "_frozen_importlib_external")
+_OUTERMOST = ("pymw_worker.task_process.function", "call")
 # These call the user's function, which may be one of Python's, such as os.listdir.
 _CALLERS = (
     ("pymw_worker.task_process.program_state", "__call__"),
-    ("pymw_worker.task_process.function", "call"),
+    _OUTERMOST,
     ("pymw_worker.wrappers.calls", "_attempt"),
     ("pymw.interfaces.pool.call", "run_in_thread"),
 )
@@ -48,7 +48,6 @@ _LOADING = ("pymw_worker.task_process.function", "load_function")
 _INITIALIZING = ("pymw.interfaces.pool.batch", "initialize")
 _INITIALIZER = "initialize_once"  # in the source of pymw/executor/job_initializer.py
 _SEARCHING = file_watch.GLOBBING + ("_iterate_directories", "_scandir")
-_OUTERMOST = call.__code__
 _MOST_SITES = 5000
 
 _sites = {}
@@ -85,7 +84,9 @@ def frames_above(frame):
     frames = []
     while frame is not None:
         frames.append(frame)
-        frame = None if frame.f_code is _OUTERMOST else frame.f_back
+        if frame.f_code.co_name == _OUTERMOST[1] and _place_of(frame) == _OUTERMOST:
+            break
+        frame = frame.f_back
     return frames
 
 

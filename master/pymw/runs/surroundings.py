@@ -53,7 +53,7 @@ class Observer:
     def __init__(self, salt: str) -> None:
         self._salt = salt
         self._last: tuple[Any, Surroundings] = None, Surroundings()
-        self._last_sent = self._last
+        self._last_sent: tuple[Any, Surroundings] = None, Surroundings()
 
     def as_sent(self, folder: str | None, variables: Mapping[str, str]) -> Surroundings:
         """Return the state that a bundle has. Without a folder, the present one counts."""

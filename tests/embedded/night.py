@@ -81,6 +81,7 @@ class Job:
     is_packed: bool
     is_open: bool
     has_result: bool
+    priority: int
     spec: dict
 
 
@@ -163,14 +164,15 @@ class Night:
 
     def jobs(self) -> list[Job]:
         with self.project._reading() as db:
-            rows = db.execute("SELECT name, canonical, raised, error_mask, job FROM workunit").fetchall()
+            rows = db.execute("SELECT * FROM workunit").fetchall()
         jobs = []
         for row in rows:
             spec = json.loads(row["job"])
             with suppress(FormatError):  # the program is just removing it
                 calls, is_packed = self._calls_of(row["name"], spec)
                 is_open = row["canonical"] is None and not row["error_mask"]
-                jobs.append(Job(row["name"], calls, is_packed, is_open, row["canonical"] is not None, spec))
+                has_result = row["canonical"] is not None
+                jobs.append(Job(row["name"], calls, is_packed, is_open, has_result, row["priority"], spec))
         self._closed.update(job.name for job in jobs if not job.is_open)
         return jobs
 

@@ -9,6 +9,7 @@ import time
 from contextlib import ExitStack, closing
 
 import pytest
+from pymw.boinc.protocol.jobs import LOWEST_PRIORITY
 
 from tests.embedded.night import LARGE, LINUX, PROMISE, SOON, WINDOWS, Night
 from tests.embedded.volunteering import work_on_all
@@ -446,6 +447,17 @@ def read_all(night, iterator):
     wait_for(lambda: not night.finish() and night.said("obeyed") > before, "the values", SOON, night.tell)
 
 
+def await_postponed(night, calls, behind):
+    """Let the program replace its jobs first: a volunteer who took one meanwhile would repeat its call."""
+    expected = sorted([(x, True) for x in calls] + [(x, False) for x in behind])
+
+    def is_settled():
+        places = [(x, job.priority == LOWEST_PRIORITY) for job in night.open_jobs() for x in job.calls]
+        return sorted(places) == expected
+
+    wait_for(is_settled, "each call to be in one job with its priority", SOON, night.tell)
+
+
 MASTER, POOL = "master = opened()", "pool = pymw.Pool(interface='boinc', **OPTIONS)"
 
 
@@ -475,7 +487,9 @@ def test_a_repeated_map_shares_the_calls_for_which_the_program_was_waiting(night
 
 def test_an_interrupted_loop_can_be_continued_after_other_calls_and_after_some_of_its_own(night):
     interrupt_a_loop(night, MASTER, "master.map(square, CALLS[0])")
-    read_all(night, "master.map(square, [7, 4])")
+    night.order("others = master.map(square, [7, 4])")
+    await_postponed(night, [2, 3, 5], behind=[4, 7])
+    read_all(night, "others")
     read_all(night, "values")
     assert night.said("values [49, 16]") and night.said("values [1, 4, 9, 16, 25]")
     assert set(night.computed.values()) == {1}

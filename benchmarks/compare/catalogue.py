@@ -42,11 +42,9 @@ class NeededCost(NamedTuple):
     reason: str
 
 
-# By the name of an ordinary program, or of a feature in benchmarks/features.
 NEEDED_COSTS = {
     "checkpoints_with_files": NeededCost(
         "1.9.0", "any of the task's files may have changed, and must be synced"
     ),
     "run_with_files": NeededCost("1.9.0", "each file must be on the disk before the run counts its call"),
-    "run-reading": NeededCost("2.0.0", "a run must note what each call has read, or it reuses stale values"),
 }

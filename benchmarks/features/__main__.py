@@ -4,8 +4,7 @@
 
 A row's name is a feature and its number of calls, such as "map:20". Patterns such as "map" or "pool-*:20"
 select rows. A time is the processor time of the whole program with all its descendants, and the least of a
-few rounds. The exit status is 1 if a value is wrong, or if a time is over 1.5 times that of `--against`
-and is not among the needed costs of benchmarks/compare/catalogue.py.
+few rounds. The exit status is 1 if a value is wrong, or if a time is over 1.5 times that of `--against`.
 """
 
 import argparse
@@ -21,7 +20,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from benchmarks import tables
-from benchmarks.compare.catalogue import NEEDED_COSTS, RELEASES, ROOT
+from benchmarks.compare.catalogue import RELEASES, ROOT
 from benchmarks.compare.measuring import RIGHT, Cost, Version
 from benchmarks.compare.verdicts import MOST_RATIO
 from benchmarks.features.catalogue import FEATURES, WALL_TIMES, Feature, Side, WallTime
@@ -123,21 +122,6 @@ def print_table(rows: list[Row], release: Version | None) -> None:
         tables.print_row(*cells, row.goal, *([in_release] if release else []))
 
 
-def faults(rows: list[Row], release: Version) -> list[str]:
-    """Return a line for each row that has become dearer without need. Print the others with their reason."""
-    found = []
-    for row in rows:
-        if not row.has_become_dearer:
-            continue
-        excess = f"{row.name}: over {MOST_RATIO} times the time of {release.title}"
-        needed = NEEDED_COSTS.get(row.name.partition(":")[0])
-        if needed is not None and release.is_before(needed.since):
-            print(f"{excess}, because {needed.reason}", file=sys.stderr)
-        else:
-            found.append(f"FAILED {excess}")
-    return found
-
-
 def is_chosen(name: str, patterns: list[str]) -> bool:
     """Return whether a pattern matches the name of a row, or of its feature."""
     return any(fnmatch(name, pattern) or fnmatch(name.partition(":")[0], pattern) for pattern in patterns)
@@ -190,8 +174,8 @@ def main() -> None:
             except Failure as failure:
                 failures.append(f"FAILED {name}: {failure}")
         print_table(rows, release)
-        if release is not None:
-            failures += faults(rows, release)
+    dearer = [row.name for row in rows if row.has_become_dearer]
+    failures += [f"FAILED {name}: over {MOST_RATIO} times the time of {options.against}" for name in dearer]
     if failures:
         sys.exit("\n".join(failures))
 

@@ -1,13 +1,10 @@
 """`make compare` fails for the reasons that it states, and for no others."""
 
-from types import SimpleNamespace
-
 import pytest
 
 from benchmarks.compare import catalogue
 from benchmarks.compare.measuring import RIGHT, STOPPED, WRONG, Cost
 from benchmarks.compare.verdicts import Costs, faults
-from benchmarks.features import __main__ as features
 from benchmarks.features.catalogue import FEATURES
 
 USUAL = Cost(RIGHT, 2.0, 100.0)
@@ -31,25 +28,7 @@ def test_what_fails_at_the_larger_size(ours, release, is_cost_needed, expected):
 
 
 def test_the_catalogue_names_only_programs_that_exist():
-    assert set(catalogue.ON_CLIENT) <= set(catalogue.PROGRAMS)
-    assert set(catalogue.NEEDED_COSTS) <= {*catalogue.PROGRAMS, *(feature.name for feature in FEATURES)}
-
-
-@pytest.mark.parametrize(
-    ("name", "seconds", "is_earlier", "fails"),
-    [
-        ("run:20", 3.0, True, False),
-        ("run:20", 4.0, True, True),
-        ("run-reading:20", 4.0, True, False),
-        ("run-reading:20", 4.0, False, True),
-    ],
-)
-def test_a_feature_may_only_be_dearer_than_a_release_without_its_needed_cost(
-    name, seconds, is_earlier, fails
-):
-    row = features.Row(name, seconds, "a peer", 1.0, "-", in_release=2.0)
-    release = SimpleNamespace(title="the release", is_before=lambda _: is_earlier)
-    assert bool(features.faults([row], release)) == fails
+    assert {*catalogue.ON_CLIENT, *catalogue.NEEDED_COSTS} <= set(catalogue.PROGRAMS)
 
 
 def test_each_feature_has_its_own_name_and_two_different_programs_that_compile():

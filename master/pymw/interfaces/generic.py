@@ -16,8 +16,9 @@ from functools import cached_property
 from os import PathLike
 from pathlib import Path
 from typing import Any, NamedTuple
+from weakref import WeakKeyDictionary
 
-from pymw_packager import launcher_config, payload, worker_archive
+from pymw_packager import launcher_config, payload, process_environment, worker_archive
 from pymw_packager.errors import PackagerError
 from pymw_packager.layers.plan import Plan
 from pymw_packager.layers.targets import of_this_computer
@@ -157,8 +158,11 @@ class GenericInterface(Interface):
         self._cards = LocalCards(num_workers, self._python)
         self._waiting: list[Task] = []  # for a worker with a graphics card
         self._residents: dict[int, ResidentWorker] = {}
+        self._started_for_pickle: dict[int, bool] = {}  # by worker
         self._tasks: dict[int, Task] = {}  # by worker; a worker that is busy without one was told to stop
         self._bundles: dict[int, CodeBundle] = {}  # of their attempts, with the list of layers
+        self._variables: WeakKeyDictionary[Task, Mapping[str, str]] = WeakKeyDictionary()
+        self._last_variables: Mapping[str, str] = {}
         self._folder = TemporaryFolder()
 
     def open(self, listener: Listener) -> None:
@@ -206,12 +210,34 @@ class GenericInterface(Interface):
         return (0.0 if options.has_effects else self.job_seconds), _JOB_VALUES
 
     def check(self, task: Task) -> None:
-        """Raise InterfaceError if the task can never get its packages, and FunctionError for its modules."""
+        """Check a task at its submit, and note its environment variables.
+
+        Raises InterfaceError if it can never get its packages, and FunctionError for its modules.
+        """
         super().check(task)
         if task.bundle is not None and not task.options.shared_disk:
             task.bundle.require_all_modules()
         if task.bundle is not None and _has_layers(task.options):
             self._environments.check(task.bundle, task.options)
+        if task.bundle is not None and task.bundle.program is None:
+            self._note_variables(task)
+
+    def _note_variables(self, task: Task) -> None:
+        """Keep the environment variables of a submit for a task whose bundle is source, and has none."""
+        present = process_environment.copy()
+        with self._lock:
+            if present != self._last_variables:  # otherwise all tasks share one copy
+                self._last_variables = present
+            self._variables.setdefault(task, self._last_variables)
+
+    def _variables_of(self, task: Task, code: CodeBundle) -> Mapping[str, str]:
+        """Return the environment variables that the program had when it submitted a job's first call."""
+        if code.program is not None:
+            variables = code.program.environment
+        else:
+            with self._lock:
+                variables = self._variables.get(next(iter(calls_of(task)), task))
+        return process_environment.copy() if variables is None else variables
 
     def will_publish(self, files: Mapping[str, publishing.Outgoing]) -> None:
         self._announcer.add(files)
@@ -381,7 +407,7 @@ class GenericInterface(Interface):
         self._last_functions[number] = task.work.name
         with doubts.Collecting(task.work.doubts):
             self._prepare_bundle(code, task.options, plan, folder)
-        resident = self._resident_for(code, folder, number)
+        resident = self._resident_for(task, code, folder, number)
         if not self._run(task, code, number, resident, options):
             self._ended(number, Ending(ending.LOST))
 
@@ -537,22 +563,26 @@ class GenericInterface(Interface):
             files.write(folder / "worker.zip", [worker_archive.build_for_this_computer()], sync=False)
         return folder
 
-    def _resident_for(self, code: CodeBundle, folder: Path, number: int) -> ResidentWorker:
-        """Return the worker of this number; start it with environment variables that suit the task.
+    def _resident_for(self, task: Task, code: CodeBundle, folder: Path, number: int) -> ResidentWorker:
+        """Return the worker of this number; start it with the environment variables of the task's submit.
 
-        A pickle brings the changes up to its submit, and cannot undo later ones. Source brings none.
+        A pickle brings the changes up to its submit, and cannot undo others. So it shares a worker with
+        other pickles, but not one that was started for source with other variables.
         """
+        variables = self._variables_of(task, code)
+        is_pickle = code.program is not None
         resident = self._residents.get(number)
-        if code.program is not None:
-            return resident or self._started(folder, number, code.program.environment)
-        if resident is not None and resident.has_earlier_variables:
+        if resident is not None:
+            if resident.variables == variables or (is_pickle and self._started_for_pickle[number]):
+                return resident
             with self._lock:
                 self._residents.pop(number, None)
             resident.end()
             resident.join()
-        return self._residents.get(number) or self._started(folder, number, None)
+        self._started_for_pickle[number] = is_pickle
+        return self._started(folder, number, variables)
 
-    def _started(self, folder: Path, number: int, variables: Mapping[str, str] | None) -> ResidentWorker:
+    def _started(self, folder: Path, number: int, variables: Mapping[str, str]) -> ResidentWorker:
         slot = folder / f"slot{number}"
         slot.mkdir(exist_ok=True)
         resident = ResidentWorker(

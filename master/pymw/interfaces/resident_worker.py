@@ -48,8 +48,7 @@ class ResidentWorker:
             variables: Its environment variables, if not the present ones.
         """
         present = process_environment.copy()
-        variables = present if variables is None else variables
-        self.has_earlier_variables = variables != present
+        self.variables = present if variables is None else variables
         of_run = {names.RUN_VARIABLE: os.pathsep.join([*file_names.program_homes(), "."])} if has_run else {}
         self.folder = folder
         self._answered = answered
@@ -66,7 +65,7 @@ class ResidentWorker:
                 stdout=subprocess.PIPE,
                 stderr=stderr,
                 cwd=folder,
-                env={**variables, **of_run} if has_run or self.has_earlier_variables else None,
+                env={**self.variables, **of_run} if has_run or self.variables != present else None,
                 start_new_session=True,
             )
         self._thread = threading.Thread(target=self._read, name=f"pymw {folder.name}", daemon=True)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import signal
+import subprocess
 import sys
 import time
 from collections.abc import Callable
@@ -100,6 +101,28 @@ def test_a_worker_that_starts_late_has_no_variable_that_was_set_after_a_submit(m
             command = master.submit(pymw.command("printenv RATE"))
         assert [future.result(SOON) for future in futures] == [None, "later"]
         assert command.result(SOON).stdout == "later\n"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("has_run", [False, True])
+def test_commands_and_the_calls_between_them_have_the_variables_of_their_submits(
+    monkeypatch, tmp_path, has_run
+):
+    def in_shell(number):
+        return subprocess.getoutput("echo $RATE")
+
+    run = {"run": tmp_path / "run"} if has_run else {}
+    with pymw.Master(GenericInterface(1), doubts="warn", **run) as master:
+        master.submit(abs, 0).result(SOON)  # the worker is older than the variable
+        commands, calls = [], []
+        for number in range(3):
+            with monkeypatch.context() as patch:
+                patch.setenv("RATE", str(number))
+                commands.append(master.submit(pymw.command(f"env NUMBER={number} printenv RATE")))
+            calls.append(master.submit(in_shell, number))
+        monkeypatch.setenv("RATE", "later")
+        assert [command.result(SOON).stdout for command in commands] == ["0\n", "1\n", "2\n"]
+        assert [call.result(SOON) for call in calls] == ["", "", ""]
 
 
 class LoadsOnlyHere:

@@ -112,7 +112,7 @@ def test_commands_and_the_calls_between_them_have_the_variables_of_their_submits
         return subprocess.getoutput("echo $RATE")
 
     run = {"run": tmp_path / "run"} if has_run else {}
-    with pymw.Master(GenericInterface(1), doubts="warn", **run) as master:
+    with pymw.Master(GenericInterface(1), **run) as master:
         master.submit(abs, 0).result(SOON)  # the worker is older than the variable
         commands, calls = [], []
         for number in range(3):

@@ -80,6 +80,7 @@ class Future(concurrent.futures.Future[T]):
         skipped: With `files=True`, the entries of listed folders that the call does nothing with.
         file_digests: The SHA-256 of the files that its call names, as dictionaries by their names.
         originals: In a run, the pymw.files.originals.Originals of the files that the task reads in place.
+        variables: For source, the environment variables of its submit, or of its map's first call.
         writes: With files=True, the places in which the call says that it writes; otherwise None.
     """
 
@@ -111,6 +112,7 @@ class Future(concurrent.futures.Future[T]):
         "skipped",
         "started",
         "submitted",
+        "variables",
         "work",
         "worker",
         "writes",
@@ -134,6 +136,7 @@ class Future(concurrent.futures.Future[T]):
         self.call = call
         self.options = options
         self.owner = owner
+        self.variables: Mapping[str, str] | None = work.read_variables() if work.read_variables else None
         self.key: bytes | None = None
         self.record: Any = None
         self.checkpoints = ""
@@ -442,8 +445,10 @@ class Future(concurrent.futures.Future[T]):
         self._state = state
         self.call = None  # arguments may be large
         # Not on cancelling: an interface may be handing the task over just now.
-        if state != CANCELLED and self.bundle is not None and self.bundle.without_arguments:
-            self.bundle = self.bundle.without_arguments
+        if state != CANCELLED:
+            self.variables = None
+            if self.bundle is not None and self.bundle.without_arguments:
+                self.bundle = self.bundle.without_arguments
         return True
 
 

@@ -16,9 +16,8 @@ from functools import cached_property
 from os import PathLike
 from pathlib import Path
 from typing import Any, NamedTuple
-from weakref import WeakKeyDictionary
 
-from pymw_packager import launcher_config, payload, process_environment, worker_archive
+from pymw_packager import launcher_config, payload, worker_archive
 from pymw_packager.errors import PackagerError
 from pymw_packager.layers.plan import Plan
 from pymw_packager.layers.targets import of_this_computer
@@ -45,7 +44,7 @@ from pymw.programs.large_data.blob_files import BlobFile
 from pymw.programs.own_modules import module_origin
 from pymw.programs.user_function import UserFunction
 from pymw.results.worker_files import Outputs, read_ending
-from pymw.system import doubts, files, full_disks
+from pymw.system import current_variables, doubts, files, full_disks
 from pymw.tasks import checks, ending
 from pymw.tasks.declarations import Interfaces
 from pymw.tasks.ending import Ending
@@ -161,8 +160,6 @@ class GenericInterface(Interface):
         self._started_for_pickle: dict[int, bool] = {}  # by worker
         self._tasks: dict[int, Task] = {}  # by worker; a worker that is busy without one was told to stop
         self._bundles: dict[int, CodeBundle] = {}  # of their attempts, with the list of layers
-        self._variables: WeakKeyDictionary[Task, Mapping[str, str]] = WeakKeyDictionary()
-        self._last_variables: Mapping[str, str] = {}
         self._folder = TemporaryFolder()
 
     def open(self, listener: Listener) -> None:
@@ -210,34 +207,12 @@ class GenericInterface(Interface):
         return (0.0 if options.has_effects else self.job_seconds), _JOB_VALUES
 
     def check(self, task: Task) -> None:
-        """Check a task at its submit, and note its environment variables.
-
-        Raises InterfaceError if it can never get its packages, and FunctionError for its modules.
-        """
+        """Raise InterfaceError if the task can never get its packages, and FunctionError for its modules."""
         super().check(task)
         if task.bundle is not None and not task.options.shared_disk:
             task.bundle.require_all_modules()
         if task.bundle is not None and _has_layers(task.options):
             self._environments.check(task.bundle, task.options)
-        if task.bundle is not None and task.bundle.program is None:
-            self._note_variables(task)
-
-    def _note_variables(self, task: Task) -> None:
-        """Keep the environment variables of a submit for a task whose bundle is source, and has none."""
-        present = process_environment.copy()
-        with self._lock:
-            if present != self._last_variables:  # otherwise all tasks share one copy
-                self._last_variables = present
-            self._variables.setdefault(task, self._last_variables)
-
-    def _variables_of(self, task: Task, code: CodeBundle) -> Mapping[str, str]:
-        """Return the environment variables that the program had when it submitted a job's first call."""
-        if code.program is not None:
-            variables = code.program.environment
-        else:
-            with self._lock:
-                variables = self._variables.get(next(iter(calls_of(task)), task))
-        return process_environment.copy() if variables is None else variables
 
     def will_publish(self, files: Mapping[str, publishing.Outgoing]) -> None:
         self._announcer.add(files)
@@ -569,7 +544,9 @@ class GenericInterface(Interface):
         A pickle brings the changes up to its submit, and cannot undo others. So it shares a worker with
         other pickles, but not one that was started for source with other variables.
         """
-        variables = self._variables_of(task, code)
+        variables = task.variables if code.program is None else code.program.environment
+        if variables is None:  # as for `pymw retry`
+            variables = current_variables.read()
         is_pickle = code.program is not None
         resident = self._residents.get(number)
         if resident is not None:

@@ -6,8 +6,8 @@ import os
 import pickle
 import threading
 from collections import OrderedDict
-from collections.abc import Callable
-from functools import partial
+from collections.abc import Callable, Mapping
+from functools import cache, partial
 from types import MethodType
 from typing import Any, NamedTuple
 from weakref import WeakValueDictionary
@@ -27,7 +27,7 @@ from pymw.programs.large_data.blobs import Blob, Named
 from pymw.programs.map_bundles import MapBundles, RecentMaps
 from pymw.programs.notices import Workers
 from pymw.programs.pickles.qualified_names import is_found_as
-from pymw.system import doubts
+from pymw.system import current_variables, doubts
 from pymw.tasks.options import HERE, Options
 
 _MAX_FUNCTIONS = 128  # of a master, whose bundles are kept; a program may create a lambda for each task
@@ -68,6 +68,7 @@ class UserFunction:
         map_name: Tells the map that it is for from all others; "" if it is for single calls.
         calls: How many of its calls have been submitted.
         doubts: Why any of its values may be wrong.
+        read_variables: Returns the environment variables for a new task of source; None for a pickle.
     """
 
     def __init__(
@@ -77,6 +78,7 @@ class UserFunction:
         shares_jobs: bool = False,
         workers: Workers | None = None,
         bundles: BundleCache | None = None,
+        read_variables: Callable[[], Mapping[str, str]] = current_variables.read,
     ) -> None:
         """Without `bundles`, it has a new cache for these `workers`."""
         self.function = function
@@ -86,6 +88,7 @@ class UserFunction:
         self.calls = 0
         self.doubts: list[str] = []
         self._bundles = bundles or BundleCache(function, options, workers or Workers())
+        self.read_variables = read_variables if self._bundles.is_source else None
         self._recent_calls: dict[tuple[int, ...], _RecentCall] = {}  # by the ids of their objects
         self._named_by_arguments = NO_DEPENDENCIES  # see _bundle_for
 
@@ -291,6 +294,7 @@ class _FunctionsOfMap(UserFunctions):
         self._recent_maps = recent_maps
         self._shares_jobs = shares_jobs
         self._first_forms: dict[tuple[int, ...], MapBundles] = {}  # by the identity of the function
+        self._first_variables = cache(current_variables.read)
 
     def _create(self, function: Callable[..., Any], options: Options) -> UserFunction:
         # Each map wraps its function anew.
@@ -299,7 +303,9 @@ class _FunctionsOfMap(UserFunctions):
         first_form = self._first_forms.get(identity)
         bundles = MapBundles(function, options, self.workers, self._recent_maps, key, first_form)
         self._first_forms.setdefault(identity, bundles)
-        return UserFunction(function, options, self._shares_jobs, bundles=bundles)
+        return UserFunction(
+            function, options, self._shares_jobs, bundles=bundles, read_variables=self._first_variables
+        )
 
     def _is_worth_keeping(self, new: UserFunction) -> bool:
         return True

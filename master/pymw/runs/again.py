@@ -139,7 +139,7 @@ class Again(RunDispatcher):
                 work, code, options = functions[function]
                 tasks.append(Future(work, code, arguments, options, self))
                 tasks[-1].record = TaskRecord(key, submitted, function, arguments)
-                self._inputs.note_submission(tasks[-1].record, code)
+                self._inputs.note_submission(tasks[-1], code)
         for task in tasks:
             self.add(task)
         return tasks

@@ -102,12 +102,12 @@ class Inputs:
         self._of_maps: dict[tuple[str, ...], tuple[float, _Comparison]] = {}
         self._may_have_unused = False
 
-    def note_submission(self, record: TaskRecord, bundle: CodeBundle) -> None:
+    def note_submission(self, task: Task, bundle: CodeBundle) -> None:
         """Note the folder and the variables that a new task gets. In a map, they are not the present ones."""
+        record, sent = task.record, bundle.program
         self._reached.note(record.function, bundle)
-        sent = bundle.program
         if sent is None or sent.environment is None:
-            record.surroundings = self._program.now()
+            record.surroundings = self._program.as_sent(None, task.variables)
         else:
             record.surroundings = self._program.as_sent(sent.folder, sent.environment)
 

@@ -204,7 +204,7 @@ class RunDispatcher(Dispatcher):
         identity, is_repeated = self._calls.identify(call_key)
         task.key = task_keys.of_task(call_key, identity.ordinal)
         task.record = TaskRecord(task.key, task.submitted, function, call)
-        self._inputs.note_submission(task.record, bundle)
+        self._inputs.note_submission(task, bundle)
         if self._adopts:  # only marks need it
             task.record.identity, task.record.is_repeated = identity, is_repeated
             task.record.priority = task.options.priority

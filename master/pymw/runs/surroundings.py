@@ -6,12 +6,9 @@ import hashlib
 import os
 import re
 from collections.abc import Mapping
-from typing import Any
-
-from pymw_packager import process_environment
 
 from pymw.dispatching import other_environment
-from pymw.system import current_folder
+from pymw.system import current_folder, current_variables
 
 _OF_LOGIN = re.compile(
     r"HOME(DRIVE|PATH)?|USER(NAME|PROFILE|DOMAIN)?|LOGNAME|SHELL|MAIL|LANG(UAGE)?|LC_\w*|XDG_\w*|COMPUTERNAME"
@@ -52,25 +49,15 @@ class Observer:
 
     def __init__(self, salt: str) -> None:
         self._salt = salt
-        self._last: tuple[Any, Surroundings] = None, Surroundings()
-        self._last_sent: tuple[Any, Surroundings] = None, Surroundings()
+        self._last: tuple[Mapping[str, str] | None, Surroundings] = None, Surroundings()
 
-    def as_sent(self, folder: str | None, variables: Mapping[str, str]) -> Surroundings:
-        """Return the state that a bundle has. Without a folder, the present one counts."""
+    def as_sent(self, folder: str | None, variables: Mapping[str, str] | None) -> Surroundings:
+        """Return the state that a task has. For what it lacks, the present state counts."""
         folder = folder or current_folder.read() or ""
-        last_variables, surroundings = self._last_sent
-        if variables is not last_variables or folder != surroundings.folder:
+        variables = current_variables.read() if variables is None else variables
+        last_variables, surroundings = self._last
+        are_same = variables is last_variables or variables == last_variables
+        if not are_same or folder != surroundings.folder:
             surroundings = Surroundings(folder, variables, self._salt)
-            self._last_sent = variables, surroundings
-        return surroundings
-
-    def now(self) -> Surroundings:
-        """Return the present state. This may run for each task."""
-        folder = current_folder.read() or ""
-        encoded = getattr(os.environ, "_data", os.environ)  # decoding them takes long
-        last_encoded, surroundings = self._last
-        if encoded != last_encoded or folder != surroundings.folder:
-            last_encoded = dict(encoded)
-            surroundings = Surroundings(folder, process_environment.copy(), self._salt)
-            self._last = last_encoded, surroundings
+        self._last = variables, surroundings
         return surroundings

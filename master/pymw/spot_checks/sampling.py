@@ -5,7 +5,6 @@ A value is chosen only after it has arrived, so nothing that a volunteer gets ca
 
 from __future__ import annotations
 
-import os
 import random
 import sys
 import time
@@ -16,7 +15,6 @@ from enum import IntEnum
 from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary
 
-from pymw_packager import process_environment
 from pymw_worker.formats import bundle
 from pymw_worker.pickling import values
 from pymw_worker.wrappers import script
@@ -34,7 +32,7 @@ from pymw.programs.large_data import blobs
 from pymw.programs.user_function import UserFunction, shown_name
 from pymw.spot_checks import treatments
 from pymw.spot_checks.process import BATCH, CHUNK, SCRIPT, SINGLE
-from pymw.system import current_folder
+from pymw.system import current_folder, current_variables
 from pymw.tasks import log_facts, shared_disk
 from pymw.tasks.ending import Ending
 
@@ -206,12 +204,11 @@ class Sampler:
             called, *_ = args[0].items[0]
             called = getattr(called, "function", called)  # scikit-learn wraps its functions
             self._of_tasks[task] = Function(shown_name(called), getattr(called, "__code__", None))
-        variables = getattr(os.environ, "_data", os.environ)  # decoding all of them would slow each call
+        variables = current_variables.read()
         directory = current_folder.read()
         if directory is not None and (directory, sys.path, variables) != self._last_seen:
-            self._last_seen = directory, list(sys.path), dict(variables)
-            environment = process_environment.copy()
-            self._history.append(Surroundings(task.submitted, shared_disk.of_program(""), environment))
+            self._last_seen = directory, list(sys.path), variables
+            self._history.append(Surroundings(task.submitted, shared_disk.of_program(""), dict(variables)))
 
     def identity(self, work: UserFunction) -> tuple[Function, str]:
         """Return the function that some tasks call, and their form. joblib's tasks call several."""

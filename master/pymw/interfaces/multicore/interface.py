@@ -8,13 +8,12 @@ import sys
 import threading
 import time
 import weakref
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from contextlib import AbstractContextManager, nullcontext
 from functools import cached_property
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from pymw_packager import process_environment
 from pymw_packager.user_path import user_path
 
 from pymw.errors import InterfaceError
@@ -31,6 +30,7 @@ from pymw.programs.large_data import mapped_data
 from pymw.programs.large_data.stored_data import Store
 from pymw.programs.notices import Workers
 from pymw.programs.user_function import PackedCall, UserFunction
+from pymw.system import current_variables
 from pymw.tasks import checks, ending
 from pymw.tasks.declarations import Interfaces
 from pymw.tasks.ending import Ending
@@ -132,12 +132,18 @@ class MulticoreInterface(Interface):
 
         with self._beginning, self._storing():
             if (first := self._first) is not None:  # another thread may close this meanwhile
-                self._environment.clear()
-                self._environment.update(_environment(self.num_workers, self.hash_seed), **self._variables)
+                self._take_environment()
+                self._environment.update(self._variables)
                 initializer = Initializer(*first, self._may_fork, self._must_fork)
                 self._pool.settings.initializer = initializer
                 self._workers.inherited = initializer.shared
                 self._first = None
+
+    def _take_environment(self) -> None:
+        """Let all processes start with the program's present environment variables."""
+        self._pool.variables = current_variables.read()
+        self._environment.clear()
+        self._environment.update(_environment(self._pool.variables, self.num_workers, self.hash_seed))
 
     def keeps_variables(self) -> bool:
         """Return whether processes have their own values of the program's variables. Raises FunctionError."""
@@ -198,7 +204,7 @@ class MulticoreInterface(Interface):
         if self._pool.closed:
             raise InterfaceError("this interface has been closed: make a new one")
         super().open(listener)
-        self._environment.update(_environment(self.num_workers, self.hash_seed))
+        self._take_environment()
         self._pool.settings.has_run = self.has_run
         self._loop = Loop(self._pool, listener, self._environment)
         _open.add(self)
@@ -371,10 +377,10 @@ _THREAD_VARIABLES = (
 )
 
 
-def _environment(workers: int, seed: str | None) -> dict[str, str]:
+def _environment(of_program: Mapping[str, str], workers: int, seed: str | None) -> dict[str, str]:
     """Return what worker processes find in their environment."""
     threads = str(max(1, cores.usable() // workers))
-    variables = {**dict.fromkeys(_THREAD_VARIABLES, threads), **process_environment.copy()}
+    variables = {**dict.fromkeys(_THREAD_VARIABLES, threads), **of_program}
     if sys.flags.ignore_environment:
         variables = {name: value for name, value in variables.items() if not name.startswith("PYTHON")}
     return {**variables, "PYTHONHASHSEED": seed or hash_seed.of_program()}

@@ -34,9 +34,13 @@ class Process:
     def __init__(self, environment: dict[str, str], settings: ProcessOptions, card: Any = None) -> None:
         """Start it, for tasks with this graphics card or none. Raises the exceptions of launching.start."""
         self.card = card
+        self.variables_of_card: dict[str, str] = {}
         if card is not None:
-            own = {**cards.environment(card, environment), names.CARD_VARIABLE: card.line()}
-            environment = {**environment, **own}
+            self.variables_of_card = {
+                **cards.environment(card, environment),
+                names.CARD_VARIABLE: card.line(),
+            }
+            environment = {**environment, **self.variables_of_card}
         self.served = 0  # batches that were sent to it
         self.was_killed = False
         self._first_size = 0  # bytes of memory after the first batch

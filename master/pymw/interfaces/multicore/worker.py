@@ -16,7 +16,7 @@ from pymw.errors import InterfaceError
 from pymw.interfaces.base import Task
 from pymw.interfaces.multicore.bundle_files import BundleFiles
 from pymw.interfaces.multicore.process import Process
-from pymw.interfaces.pool import output_files
+from pymw.interfaces.pool import output_files, source_variables
 from pymw.interfaces.pool.code import BundleFile
 from pymw.interfaces.pool.shared import NO_LIMIT
 from pymw.programs.code_bundle import CodeBundle
@@ -168,12 +168,15 @@ class Worker:
         self._files.release(batch.held)
         return batch
 
-    def send(self, entries: list[Entry], seconds: float) -> None:
-        """Send a batch to its process. Raises OSError without space for temporary files."""
+    def send(self, entries: list[Entry], seconds: float, at_start: Mapping[str, str]) -> None:
+        """Send a batch to its process. Raises OSError without space for temporary files.
+
+        `at_start` are the program's environment variables from which those of the process were made.
+        """
         assert self.process is not None
         held: dict[str, BundleFile] = {}
         try:
-            message, digests = self._message_for(entries, held)
+            message, digests = self._message_for(entries, held, at_start)
         except BaseException:
             self._files.release(held)
             raise
@@ -184,7 +187,7 @@ class Worker:
         self.process.connection.send(message)
 
     def _message_for(
-        self, entries: list[Entry], held: dict[str, BundleFile]
+        self, entries: list[Entry], held: dict[str, BundleFile], at_start: Mapping[str, str]
     ) -> tuple[bytes, Collection[str]]:
         """Return a batch as its process reads it, and the digests of the bundles in it. Raises OSError.
 
@@ -202,7 +205,10 @@ class Worker:
                 if _unpacks(code):
                     scratch = self.process.folder_in(self._scratch.path)
             wanted = output_files.wanted_of(entry.task) if entry.task.options.outputs else None
-            tasks.append((code.digest, call, wanted))
+            changed = source_variables.changes(at_start, entry.task.variables)
+            for name in self.process.variables_of_card:
+                changed.pop(name, None)
+            tasks.append((code.digest, call, wanted, changed))
         return pickle.dumps((self._next, bundles, scratch, tasks), pickle.HIGHEST_PROTOCOL), bundles
 
     def resend_code(self) -> None:

@@ -51,6 +51,7 @@ class WorkerPool:
         waiting: How many of them are not in a batch.
         leaving: Processes that were asked to end, and the monotonic times at which they are killed.
         printed: Output and logs of tasks, if the program shows them: kind of message, and data.
+        variables: The program's environment variables from which those of the processes are made.
         has_leaked: Whether a process has grown too much.
     """
 
@@ -65,6 +66,7 @@ class WorkerPool:
         self.leaving: list[tuple[float, Process]] = []
         self.printed: deque[tuple[bytes, bytes]] = deque()
         self.settings = ProcessOptions()
+        self.variables: Mapping[str, str] = {}
         self.has_leaked = self.closed = False
         self.failure: InterfaceError | None = None  # why it closed, if that was not intended
         # A heap by priority and number; cancelled tasks stay until their turn.
@@ -174,7 +176,7 @@ class WorkerPool:
 
     def _send(self, worker: Worker, entries: list[Entry], seconds: float) -> Reports:
         try:
-            worker.send(entries, seconds)
+            worker.send(entries, seconds, self.variables)
             if worker.process is not None and worker.process.served == self.settings.max_tasks:
                 worker.is_worn = True
         except (OSError, MemoryError) as error:

@@ -27,6 +27,7 @@ class PassedTask(Future[Ending]):
     def __init__(self, attempt: Attempt, call: Any, relay: Relay) -> None:
         whole = self.whole = attempt.task
         super().__init__(whole.work, whole.bundle, call, whole.options, relay)
+        self.variables = whole.variables
         self.relay = relay
         self.attempts, self.repairs = attempt.number, whole.repairs
         self.key, self.record = whole.key, whole.record

@@ -13,7 +13,7 @@ from pymw_worker.task_api import series
 from pymw_worker.task_process import library_settings
 
 from pymw.interfaces.pool import call as calls
-from pymw.interfaces.pool import code, reading, shared, variables
+from pymw.interfaces.pool import code, reading, shared, source_variables, variables
 from pymw.interfaces.pool.call import Outcome, Report
 from pymw.interfaces.pool.frames import WorkerEnd
 from pymw.interfaces.pool.live import TaskFeedback
@@ -28,7 +28,7 @@ FACTS, REPORTS, DONE, MISSING = b"f", b"r", b"d", b"m"
 PRINTED, LOGGED, BROKEN = (b"1", b"2"), b"l", b"b"  # printed to stdout, to stderr
 _LONG = 0.1  # seconds after which a batch ends: other workers may be idle
 _run_call = partial(calls.run, is_beside_master=True)
-Tasks = list[tuple[str, bytes, OutputRequest | None]]
+Tasks = list[tuple[str, bytes, OutputRequest | None, source_variables.Changes]]
 Batch = tuple[int, dict[str, code.Source], str | None, Tasks]
 
 
@@ -36,8 +36,9 @@ class Runner:
     """Runs batches, and sends the reports of their tasks.
 
     A batch is a pickle of the first task's position, code bundles by digest that this process may not know, a
-    folder for unpacking them, and for each task the digest, the pickled arguments and the files to return. If
-    the master has set a limit, or time is up, only some of its tasks are reported.
+    folder for unpacking them, and for each task the digest, the pickled arguments, the files to return and
+    its changed environment variables. If the master has set a limit, or time is up, only some of its tasks
+    are reported.
     """
 
     def __init__(
@@ -123,7 +124,7 @@ class Runner:
         self._began = None
         self._is_over = False
         batch = series.Series(partial(self._attempt, first, bundles, tasks), self._accept)
-        following_digests = [digest for digest, _, _ in tasks[1:]] + [None]
+        following_digests = [digest for digest, _, _, _ in tasks[1:]] + [None]
         try:
             for index, following in enumerate(following_digests):
                 if not batch.make(index, tasks[index][0] != following) or self._is_over:
@@ -137,7 +138,7 @@ class Runner:
     ) -> tuple[int, Outcome] | None:
         """Run a task, and return its position and outcome; None if the master has taken it back."""
         state, position = self._state, first + index
-        digest, arguments, wanted = tasks[index]
+        digest, arguments, wanted, changed = tasks[index]
         # First publish our position, then read the limit: the master does it in the opposite order.
         self._live.begin()
         state.position = position
@@ -146,8 +147,9 @@ class Runner:
             return None
         state.clear_words(0)  # the output of tasks that are held must not appear in this one's crash
         state.clear_words(1)
+        run_call = partial(source_variables.call_with, changed, _run_call) if changed else _run_call
         outcome: Outcome = self._surroundings.call(
-            _run_call,
+            run_call,
             digest,
             bundles.get(digest),
             arguments,

@@ -136,7 +136,7 @@ class Future(concurrent.futures.Future[T]):
         self.call = call
         self.options = options
         self.owner = owner
-        self.variables: Mapping[str, str] | None = work.read_variables() if work.read_variables else None
+        self.variables: Mapping[str, str] | None = None
         self.key: bytes | None = None
         self.record: Any = None
         self.checkpoints = ""

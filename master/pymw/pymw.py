@@ -189,12 +189,14 @@ class PyMW_Master(Master):
 
     def for_later_steps(self, function: Callable[..., Any], modules: Any, dep_funcs: Any) -> PyMW_Master:
         """Return the master for steps that get this function's variables and settings as they are now."""
-        if self._sends_source(modules, dep_funcs):  # source is sent without either
-            return self
-        later = self.for_many_calls(shares_jobs=False)
+        if self._sends_source(modules, dep_funcs):  # source gets only the environment variables
+            later = self.options()
+            later._functions = self._functions.with_present_variables()
+        else:
+            later = self.for_many_calls(shares_jobs=False)
+            with suppress(FunctionError):  # the step fails with it
+                self._interface.prepare(later._functions.get(function, later._options), (), {})
         assert isinstance(later, PyMW_Master)
-        with suppress(FunctionError):  # the step fails with it
-            self._interface.prepare(later._functions.get(function, later._options), (), {})
         return later
 
     def inner_task(

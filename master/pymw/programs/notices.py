@@ -103,6 +103,11 @@ class Workers:
         return replace(self, shares_disk=True, gets_environment=True)
 
     @property
+    def follows_environment(self) -> bool:
+        """Whether their tasks have the environment variables of the submit, and not of their own moment."""
+        return self.gets_environment and not self.is_program
+
+    @property
     def is_rehearsal(self) -> bool:
         """Whether they are the volunteers' worker on this computer."""
         return self.gets_environment and not self.sees_program

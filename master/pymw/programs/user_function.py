@@ -34,6 +34,8 @@ _MAX_FUNCTIONS = 128  # of a master, whose bundles are kept; a program may creat
 _MAX_BYTES = 1 << 25  # of these bundles
 _MAX_RECENT_CALLS = 16  # whose arguments are kept, because the next call may have the same ones
 
+_ReadVariables = Callable[[], Mapping[str, str]]
+
 
 class PackedCall(NamedTuple):
     """The arguments of one call, as they were when they were packed.
@@ -68,7 +70,6 @@ class UserFunction:
         map_name: Tells the map that it is for from all others; "" if it is for single calls.
         calls: How many of its calls have been submitted.
         doubts: Why any of its values may be wrong.
-        read_variables: Returns the environment variables for a new task of source; None for a pickle.
     """
 
     def __init__(
@@ -78,7 +79,7 @@ class UserFunction:
         shares_jobs: bool = False,
         workers: Workers | None = None,
         bundles: BundleCache | None = None,
-        read_variables: Callable[[], Mapping[str, str]] = current_variables.read,
+        read_variables: _ReadVariables | None = None,
     ) -> None:
         """Without `bundles`, it has a new cache for these `workers`."""
         self.function = function
@@ -88,7 +89,7 @@ class UserFunction:
         self.calls = 0
         self.doubts: list[str] = []
         self._bundles = bundles or BundleCache(function, options, workers or Workers())
-        self.read_variables = read_variables if self._bundles.is_source else None
+        self._read_variables = read_variables if self._bundles.is_source else None
         self._recent_calls: dict[tuple[int, ...], _RecentCall] = {}  # by the ids of their objects
         self._named_by_arguments = NO_DEPENDENCIES  # see _bundle_for
 
@@ -96,6 +97,10 @@ class UserFunction:
     def size(self) -> int:
         """Return approximately how many bytes it keeps in memory."""
         return self._bundles.size
+
+    def variables_for_task(self) -> Mapping[str, str] | None:
+        """Return the environment variables that a new task of source should get; a pickle has its own."""
+        return None if self._read_variables is None else self._read_variables()
 
     def matches_program(self) -> bool:
         """Return whether its last task has the program's present state. Raises FunctionError."""
@@ -155,6 +160,7 @@ class UserFunction:
 
     def _pack_call(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> tuple[CachedBundle, PackedCall]:
         if self._bundles.is_source:
+            self.variables_for_task()  # a map keeps those of its first call, not of its first chunk's last
             cached = self._bundles.current(NO_DEPENDENCIES)
             plain = cached.bundle.pack(args, kwargs)
             return cached, PackedCall(plain.pickle, plain.modules, NO_DEPENDENCIES)
@@ -227,8 +233,11 @@ def _naming_blobs(calls: list[Any]) -> tuple[list[Any], list[Blob]]:
 class UserFunctions:
     """The functions of one master, so that each is bundled only once for all tasks that call it."""
 
-    def __init__(self, workers: Workers | None = None) -> None:
+    def __init__(
+        self, workers: Workers | None = None, read_variables: _ReadVariables = current_variables.read
+    ) -> None:
         self.workers = workers or Workers()
+        self._read_variables = read_variables if self.workers.follows_environment else None
         self._check_cost = CheckCost()
         self._recent_maps = RecentMaps()
         self._kept: OrderedDict[tuple[Any, ...], UserFunction] = OrderedDict()
@@ -256,10 +265,15 @@ class UserFunctions:
         """Return the functions of one `map`. See UserFunction for `shares_jobs`."""
         return _FunctionsOfMap(self.workers, self._recent_maps, shares_jobs)
 
+    def with_present_variables(self) -> UserFunctions:
+        """Return functions whose tasks of source get the environment variables of this moment."""
+        variables = current_variables.read()
+        return UserFunctions(self.workers, lambda: variables)
+
     def _create(self, function: Callable[..., Any], options: Options) -> UserFunction:
         add_cost = partial(self._check_cost.add, shown_name(function))
         bundles = BundleCache(function, options, self.workers, add_cost)
-        return UserFunction(function, options, bundles=bundles)
+        return UserFunction(function, options, bundles=bundles, read_variables=self._read_variables)
 
     def _is_worth_keeping(self, new: UserFunction) -> bool:
         module_name = getattr(new.function, "__module__", None) or "builtins"
@@ -290,11 +304,10 @@ class _FunctionsOfMap(UserFunctions):
     """Functions whose tasks all get the program as it is at the first one, even if it changes."""
 
     def __init__(self, workers: Workers, recent_maps: RecentMaps, shares_jobs: bool) -> None:
-        super().__init__(workers)
+        super().__init__(workers, cache(current_variables.read))
         self._recent_maps = recent_maps
         self._shares_jobs = shares_jobs
         self._first_forms: dict[tuple[int, ...], MapBundles] = {}  # by the identity of the function
-        self._first_variables = cache(current_variables.read)
 
     def _create(self, function: Callable[..., Any], options: Options) -> UserFunction:
         # Each map wraps its function anew.
@@ -304,7 +317,7 @@ class _FunctionsOfMap(UserFunctions):
         bundles = MapBundles(function, options, self.workers, self._recent_maps, key, first_form)
         self._first_forms.setdefault(identity, bundles)
         return UserFunction(
-            function, options, self._shares_jobs, bundles=bundles, read_variables=self._first_variables
+            function, options, self._shares_jobs, bundles=bundles, read_variables=self._read_variables
         )
 
     def _is_worth_keeping(self, new: UserFunction) -> bool:

@@ -1,10 +1,15 @@
 """On multicore and generic, a task has the environment variables that its program had at the submit."""
 
+import os
 import random
 import tempfile
+import time
 
 import pymw
 import pytest
+from pymw.programs.notices import Workers
+from pymw.programs.user_function import UserFunctions
+from pymw.tasks.options import Options
 
 from tests.master.interfaces.tasks import SOON
 
@@ -85,7 +90,34 @@ def test_all_calls_of_a_map_have_the_variables_of_its_first(interface, chunksize
             assert list(map(text_of, values)) == ["first,"] * 8
 
 
-def test_so_do_the_calls_of_a_chunk_that_has_crashed(monkeypatch):
+def test_the_first_call_counts_also_within_a_chunk(monkeypatch):
+    with pymw.Master(1, portable=True) as master:
+        values = master.map(shown, ([number] for number in numbers(monkeypatch)), chunksize=3)
+        assert list(values) == ["first,"] * 8
+
+
+def test_the_reduce_step_has_the_variables_of_the_submit(monkeypatch, tmp_path):
+    def waits(paths):
+        while not os.path.exists(paths[0]):  # noqa: PTH110
+            time.sleep(0.01)
+
+    with pymw.PyMW_Master(pymw.interfaces.multicore.MulticoreInterface(1)) as master:
+        monkeypatch.setenv("RATE", "first")
+        whole = pymw.PyMW_MapReduce(master).submit_task_mapreduce(
+            waits, shown, 1, [str(tmp_path / "go")], modules=("os", "time")
+        )
+        monkeypatch.setenv("RATE", "later")
+        (tmp_path / "go").touch()
+        assert whole.result(SOON) == ["first,"]
+
+
+def test_threads_have_the_present_ones_so_that_a_run_must_not_save_those_of_the_first_call():
+    threads = Workers(is_program=True, gets_environment=True)
+    work = UserFunctions(threads).for_many_calls(shares_jobs=True).get(ECHO, Options())
+    assert work.variables_for_task() is None
+
+
+def test_the_calls_of_a_chunk_that_has_crashed_keep_them(monkeypatch):
     with pymw.Master(1, portable=True) as master:
         values = list(master.map(shown_or_crash, numbers(monkeypatch), chunksize=2, errors="return"))
     assert isinstance(values.pop(1), pymw.WorkerDied)

@@ -39,6 +39,7 @@ class GroupJob(Future[Any]):
         """Take the `call` of each task; none for the job of an earlier program. Then call `complete`."""
         first = next(iter(tasks.values()))
         super().__init__(first.work, None, None, first.options, Owner())
+        self.variables = first.variables
         self.group = group
         self.tasks = tasks
         self.made_calls = 1

@@ -86,7 +86,7 @@ class Program:
         """Pickle the groups of variables, and warn. Raises FunctionError if a variable cannot be sent."""
         self.snapshot = snapshot
         self.folder = workers.folder()
-        self.environment = environment if workers.gets_environment and not workers.is_program else None
+        self.environment = environment if workers.follows_environment else None
         self._workers = workers
         self._differences = Differences(snapshot, workers)
         self._task_checks = TaskChecks(snapshot, workers)

@@ -57,17 +57,14 @@ class ResidentWorker:
         self._in_runtime = False
         self._timer: threading.Timer | None = None
         self._stderr = folder.with_name(f"{folder.name}.stderr")
-        with self._stderr.open("wb") as stderr, forks.delayed:
-            # A separate session: only the master gets Ctrl-C, and then ends the worker by closing its stdin.
-            self._process = subprocess.Popen(
-                [python, "-E", "-c", names.START % "__main__", str(archive), "--serve"],
-                stdin=subprocess.PIPE,
-                stdout=subprocess.PIPE,
-                stderr=stderr,
-                cwd=folder,
-                env={**self.variables, **of_run} if has_run or self.variables != present else None,
-                start_new_session=True,
-            )
+        command = [python, "-E", "-c", names.START % "__main__", str(archive), "--serve"]
+        # Only a process that inherits its variables gets those that compiled code has set.
+        inherits = not has_run and self.variables == present
+        self._process = self._start(command, None if inherits else {**self.variables, **of_run})
+        if inherits and process_environment.copy() != present:  # it may have inherited that change
+            with self._process as outdated:
+                outdated.kill()
+            self._process = self._start(command, self.variables)
         self._thread = threading.Thread(target=self._read, name=f"pymw {folder.name}", daemon=True)
         self._thread.start()
 
@@ -119,6 +116,19 @@ class ResidentWorker:
             self._process.wait()
         if self._thread is not threading.current_thread():  # `answered` may hand over the next task
             self._thread.join(_END_TIMEOUT)
+
+    def _start(self, command: list[str], variables: Mapping[str, str] | None) -> subprocess.Popen[bytes]:
+        with self._stderr.open("wb") as stderr, forks.delayed:
+            # A separate session: only the master gets Ctrl-C, and then ends the worker by closing its stdin.
+            return subprocess.Popen(
+                command,
+                stdin=subprocess.PIPE,
+                stdout=subprocess.PIPE,
+                stderr=stderr,
+                cwd=self.folder,
+                env=variables,
+                start_new_session=True,
+            )
 
     def _outbox(self) -> Path:
         """Return the folder in which its task writes progress and reports."""

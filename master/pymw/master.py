@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import concurrent.futures
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import ExitStack
 from functools import cache, partial
 from os import PathLike
@@ -229,9 +229,17 @@ class Master(concurrent.futures.Executor):
         return added
 
     def _create(
-        self, fn: Callable[..., Any], args: tuple[Any, ...], kwargs: dict[str, Any], options: Options
+        self,
+        fn: Callable[..., Any],
+        args: tuple[Any, ...],
+        kwargs: dict[str, Any],
+        options: Options,
+        variables: Mapping[str, str] | None = None,
     ) -> Future[Any]:
-        """Return a task that is not submitted yet. Raises FunctionError."""
+        """Return a task that is not submitted yet. Raises FunctionError.
+
+        A function's source gets these environment `variables` instead of the present ones.
+        """
         options = self._with_place(options)
         if True in options.outputs:
             options = options.changed(in_place=True)
@@ -239,6 +247,8 @@ class Master(concurrent.futures.Executor):
             return self._create_of_command(fn, args, kwargs, options)
         in_place = options.sends_named_files and self._runs_in_place(options)
         task = self._new_task(fn, args, kwargs, options.without_named_files if in_place else options)
+        if variables is not None and task.variables is not None:
+            task.variables = variables
         files_key = b""
         if self._looks_at_named_files(options):
             named_files = _import_named_files()
@@ -246,7 +256,7 @@ class Master(concurrent.futures.Executor):
                 files_key = self._named_files.add_to(task, args, kwargs, in_place, self._dispatcher.is_output)
             except named_files.ModulesNeedValues as named:
                 modules = (*options.modules, *named.names)
-                return self._create(fn, args, kwargs, options.changed(modules=modules))
+                return self._create(fn, args, kwargs, options.changed(modules=modules), variables)
         if in_place:
             task.writes = ImpliedOutputs()  # its files are where they belong
         self._dispatcher.identify(task, args, kwargs, files_key)
@@ -292,6 +302,7 @@ class Master(concurrent.futures.Executor):
         bundle, call = self._interface.prepare(work, args, kwargs)
         work.calls += len(args[0]) if isinstance(fn, SeveralCalls) else 1
         task = self._task_class(work, bundle, call, options, self._dispatcher)
+        task.variables = work.variables_for_task()
         if self._dispatcher.spot_checks:
             self._dispatcher.spot_checks.note_submission(task, args)
         return task

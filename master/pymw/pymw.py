@@ -14,8 +14,9 @@ import itertools
 import logging
 import pickle
 import time
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -31,11 +32,11 @@ from pymw.interfaces import registry
 from pymw.interfaces.original.task import PyMW_Task
 from pymw.interfaces.original.task_files import TaskFiles
 from pymw.master import Master
-from pymw.original.mapreduce import PyMW_MapReduce
+from pymw.original.mapreduce import PyMW_MapReduce, Step
 from pymw.original.result_queue import ResultQueue
 from pymw.original.scheduler import PyMW_List, PyMW_Scheduler, as_function, without_class
 from pymw.programs.user_function import UserFunction
-from pymw.system import program_end
+from pymw.system import current_variables, program_end
 from pymw.tasks import ending
 from pymw.tasks.ending import Ending
 from pymw.tasks.options import Options
@@ -187,24 +188,28 @@ class PyMW_Master(Master):
 
     # For PyMW_MapReduce.
 
-    def for_later_steps(self, function: Callable[..., Any], modules: Any, dep_funcs: Any) -> PyMW_Master:
-        """Return the master for steps that get this function's variables and settings as they are now."""
+    def later_step(self, function: Callable[..., Any], modules: Any, dep_funcs: Any) -> Step:
+        """Return what submits steps that get this function's variables and settings as they are now."""
+        needs = {"modules": modules, "dep_funcs": dep_funcs}
         if self._sends_source(modules, dep_funcs):  # source gets only the environment variables
-            later = self.options()
-            later._functions = self._functions.with_present_variables()
-        else:
-            later = self.for_many_calls(shares_jobs=False)
-            with suppress(FunctionError):  # the step fails with it
-                self._interface.prepare(later._functions.get(function, later._options), (), {})
+            return partial(self.inner_task, function, variables=current_variables.read(), **needs)
+        later = self.for_many_calls(shares_jobs=False)
         assert isinstance(later, PyMW_Master)
-        return later
+        with suppress(FunctionError):  # the step fails with it
+            self._interface.prepare(later._functions.get(function, later._options), (), {})
+        return partial(later.inner_task, function, **needs)
 
     def inner_task(
-        self, function: Callable[..., Any], args: tuple[Any, ...], modules: Any, dep_funcs: Any
+        self,
+        function: Callable[..., Any],
+        args: tuple[Any, ...],
+        modules: Any,
+        dep_funcs: Any,
+        variables: Mapping[str, str] | None = None,
     ) -> PyMW_Task:
         """Submit a step of a larger task. get_result does not return its result."""
         options = self._options_with(modules, dep_funcs)
-        task = self._function_task(function, args, options, self._sends_source(modules, dep_funcs))
+        task = self._function_task(function, args, options, self._sends_source(modules, dep_funcs), variables)
         task.executable, task.input_data = function, args
         self._add(task)
         return task
@@ -249,11 +254,16 @@ class PyMW_Master(Master):
         return bool(modules or dep_funcs or self._interface.any_python)
 
     def _function_task(
-        self, function: Callable[..., Any], args: tuple[Any, ...], options: Options, as_source: bool
+        self,
+        function: Callable[..., Any],
+        args: tuple[Any, ...],
+        options: Options,
+        as_source: bool,
+        variables: Mapping[str, str] | None = None,
     ) -> PyMW_Task:
         task: Any = None
         if as_source:
-            task = self._source_task(without_class(function), args, options.as_source)
+            task = self._source_task(without_class(function), args, options.as_source, variables)
         if not isinstance(task, PyMW_Task):
             refused, task = task, self._create(function, args, {}, options.as_pickle)
             task._refused = refused
@@ -265,14 +275,18 @@ class PyMW_Master(Master):
         return task
 
     def _source_task(
-        self, function: Callable[..., Any], args: tuple[Any, ...], options: Options
+        self,
+        function: Callable[..., Any],
+        args: tuple[Any, ...],
+        options: Options,
+        variables: Mapping[str, str] | None,
     ) -> Future[Any] | FunctionError:
         """Return a task that sends a function's source, or the reason why the source cannot be sent.
 
         The original sent whatever source it found, and then failed at the worker. cloudpickle may work.
         """
         try:
-            task = self._create(function, args, {}, options)
+            task = self._create(function, args, {}, options, variables)
             # A user's interface may not need the task's files, so it gets the error when it asks for them.
             error = task._unsendable if isinstance(task, PyMW_Task) else None
         except FunctionError as raised:

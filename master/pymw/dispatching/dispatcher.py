@@ -617,7 +617,6 @@ class Dispatcher(Owner):
     def identify(self, task: Task, args: tuple[Any, ...], kwargs: dict[str, Any], files: bytes = b"") -> None:
         """Complete a new task; `files` is the key of the files that it names. Raises FunctionError."""
         options, work = task.options, task.work
-        task.variables = work.variables_for_task()
         self.generators.note_new(task, args)
         task.chunk = call_counts.chunk_of(task, args)
         # Tasks of the worker, which has the runtimes, run in another folder unless they share the disk.

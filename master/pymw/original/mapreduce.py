@@ -23,8 +23,8 @@ Block = list[Any]  # path, first byte, byte after the last
 class Master(Protocol):
     """The methods of PyMW_Master that a map-reduce needs."""
 
-    def for_later_steps(self, function: Callable[..., Any], modules: Any, dep_funcs: Any) -> Master:
-        """Return the master for steps that get this function's variables and settings as they are now."""
+    def later_step(self, function: Callable[..., Any], modules: Any, dep_funcs: Any) -> Step:
+        """Return what submits steps that get this function's variables and settings as they are now."""
 
     def inner_task(self, function: Callable[..., Any], args: Any, modules: Any, dep_funcs: Any) -> PyMW_Task:
         """Submit a step that get_result does not know."""
@@ -69,8 +69,7 @@ class PyMW_MapReduce:
         parts = file_parts(data, num_worker) if file_input else split(data, num_worker)
         needs = {"modules": tuple(modules), "dep_funcs": tuple(dep_funcs)}
         map_step = partial(self._master.inner_task, exec_map, **needs)
-        later = self._master.for_later_steps(exec_reduce, **needs)
-        reduce_step = partial(later.inner_task, exec_reduce, **needs)
+        reduce_step = self._master.later_step(exec_reduce, **needs)
         steps = _Steps(num_worker + (num_worker if red_worker == -1 else red_worker))
         whole = self._master.whole_task(exec_map, f"{exec_map.__name__}_{exec_reduce.__name__}_MR", steps)
         maps = [steps.submit(map_step, part) for part in parts]

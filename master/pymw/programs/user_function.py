@@ -265,11 +265,6 @@ class UserFunctions:
         """Return the functions of one `map`. See UserFunction for `shares_jobs`."""
         return _FunctionsOfMap(self.workers, self._recent_maps, shares_jobs)
 
-    def with_present_variables(self) -> UserFunctions:
-        """Return functions whose tasks of source get the environment variables of this moment."""
-        variables = current_variables.read()
-        return UserFunctions(self.workers, lambda: variables)
-
     def _create(self, function: Callable[..., Any], options: Options) -> UserFunction:
         add_cost = partial(self._check_cost.add, shown_name(function))
         bundles = BundleCache(function, options, self.workers, add_cost)

@@ -7,6 +7,7 @@ import time
 
 import pymw
 import pytest
+from pymw.interfaces.resident_worker import ResidentWorker
 from pymw.programs.notices import Workers
 from pymw.programs.user_function import UserFunctions
 from pymw.tasks.options import Options
@@ -109,6 +110,39 @@ def test_the_reduce_step_has_the_variables_of_the_submit(monkeypatch, tmp_path):
         monkeypatch.setenv("RATE", "later")
         (tmp_path / "go").touch()
         assert whole.result(SOON) == ["first,"]
+
+
+def test_a_run_saves_the_reduce_step_with_the_variables_that_it_had(monkeypatch, tmp_path):
+    def waits(paths):
+        while not os.path.exists(paths[0]):  # noqa: PTH110
+            time.sleep(0.01)
+
+    def rate_of(_):
+        return os.environ["RATE"]
+
+    for rate in ("first", "later"):
+        interface = pymw.interfaces.multicore.MulticoreInterface(1)
+        with pymw.PyMW_Master(interface, run=tmp_path / "run") as master:
+            monkeypatch.setenv("RATE", rate)
+            whole = pymw.PyMW_MapReduce(master).submit_task_mapreduce(
+                waits, rate_of, 1, [str(tmp_path / "go")], modules=("os", "time")
+            )
+            monkeypatch.setenv("RATE", "later")
+            (tmp_path / "go").touch()
+            assert whole.result(SOON) == [rate]
+
+
+def test_a_change_while_generic_starts_its_worker_misses_the_submitted_task(monkeypatch):
+    start = ResidentWorker._start
+
+    def start_after_a_change(*args):
+        os.environ["RATE"] = "later"
+        return start(*args)
+
+    monkeypatch.setenv("RATE", "first")
+    monkeypatch.setattr(ResidentWorker, "_start", start_after_a_change)
+    with pymw.Master("generic", max_workers=1) as master:
+        assert master.submit(ECHO, 0).result(SOON).stdout == "first,\n"
 
 
 def test_threads_have_the_present_ones_so_that_a_run_must_not_save_those_of_the_first_call():

@@ -133,7 +133,9 @@ def test_the_same_stays_go_on_after_the_server_was_away(lab: Lab) -> None:
     begin_stays(lab, 2)
     names = [f"job{number}" for number in range(20)]
     submit(lab, names, 2)
-    until(lab, lambda: len(results(lab, "stay != '' AND state = 4")) == 2, "two guests")
+    # A stay waits out an outage only once it has had an answer, which the end of a guest proves.
+    of_open_stays = "stay IN (SELECT stay FROM result WHERE stay != '' AND state = 5)"
+    until(lab, lambda: len(results(lab, f"{of_open_stays} AND state = 4")) == 2, "two guests")
     lab.server.kill()
     earlier = results(lab, "sent IS NOT NULL")
     time.sleep(20)  # the outage

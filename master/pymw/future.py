@@ -108,7 +108,6 @@ class Future(concurrent.futures.Future[T]):
         "originals",
         "owner",
         "record",
-        "repairs",
         "skipped",
         "started",
         "submitted",
@@ -118,6 +117,7 @@ class Future(concurrent.futures.Future[T]):
         "writes",
     )
 
+    repairs = 0  # few tasks have any, and a slot would enlarge all
     # Whether volunteers may run it under any Python, although its program has not asked for that.
     _has_unchosen_python = False
     _is_script = False  # whether it runs a script of the original PyMW, which is like a command
@@ -144,7 +144,6 @@ class Future(concurrent.futures.Future[T]):
         self.submitted = time.time()
         self.started: float | None = None
         self.attempts = 0
-        self.repairs = 0
         self.worker: Any = None
         self.end = _nothing
         self.carried: tuple[Mapping[str, str], ...] = ()

@@ -127,6 +127,9 @@ equal-wheels:
 beyond-ci:
 	@scripts/setup soak
 	@scripts/libraries models
+ifndef ARGS
+	$(run) tests.wasi.numpy.runtimes
+endif
 	$(run) pytest $(side_by_side) --beyond-ci -m "not boinc_server" --timeout=3600 $(times) $(ARGS)
 ifndef ARGS
 	$(MAKE) test-python311 ARGS="--beyond-ci --timeout=3600"

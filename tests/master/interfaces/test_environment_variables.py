@@ -37,6 +37,11 @@ def token(number):
     return len(os.environ["LAB_TOKEN"])
 
 
+def waits(paths):
+    while not os.path.exists(paths[0]):  # noqa: PTH110
+        time.sleep(0.01)
+
+
 def text_of(value):
     return value if isinstance(value, str) else value.stdout.strip()
 
@@ -98,10 +103,6 @@ def test_the_first_call_counts_also_within_a_chunk(monkeypatch):
 
 
 def test_the_reduce_step_has_the_variables_of_the_submit(monkeypatch, tmp_path):
-    def waits(paths):
-        while not os.path.exists(paths[0]):  # noqa: PTH110
-            time.sleep(0.01)
-
     with pymw.PyMW_Master(pymw.interfaces.multicore.MulticoreInterface(1)) as master:
         monkeypatch.setenv("RATE", "first")
         whole = pymw.PyMW_MapReduce(master).submit_task_mapreduce(
@@ -113,10 +114,6 @@ def test_the_reduce_step_has_the_variables_of_the_submit(monkeypatch, tmp_path):
 
 
 def test_a_run_saves_the_reduce_step_with_the_variables_that_it_had(monkeypatch, tmp_path):
-    def waits(paths):
-        while not os.path.exists(paths[0]):  # noqa: PTH110
-            time.sleep(0.01)
-
     def rate_of(_):
         return os.environ["RATE"]
 
@@ -132,7 +129,7 @@ def test_a_run_saves_the_reduce_step_with_the_variables_that_it_had(monkeypatch,
             assert whole.result(SOON) == [rate]
 
 
-def test_a_change_while_generic_starts_its_worker_misses_the_submitted_task(monkeypatch):
+def test_a_change_during_the_start_of_generic_s_worker_reaches_no_earlier_task(monkeypatch):
     start = ResidentWorker._start
 
     def start_after_a_change(*args):
